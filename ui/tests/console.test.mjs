@@ -1,4 +1,4 @@
-// A machine's serial port and screen, and that they follow it to another host.
+// A VM's serial port and screen, and that they follow it to another host.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
@@ -7,9 +7,9 @@ import { faults, hafen, isUsable, logIn, open, url } from './pages.mjs';
 const page = await open();
 await logIn(page);
 
-test('a machine has a serial port and a screen, wherever it runs', async () => {
+test('a VM has a serial port and a screen, wherever it runs', async () => {
   await page.goto(`${url}/vm/vm1`);
-  await page.getByRole('link', { name: 'Console' }).click();
+  await page.getByRole('main').getByRole('link', { name: 'Console', exact: true }).first().click();
   const console = page.frameLocator('#console iframe');
   const lines = console.locator('.xterm-rows');
   await lines
@@ -27,10 +27,10 @@ test('a machine has a serial port and a screen, wherever it runs', async () => {
   });
   assert.ok(fits, 'no column or line of the terminal is cut off');
 
-  const title = await page.getByRole('heading', { name: /vm1 runs on/ }).innerText();
+  const title = await page.locator('main .where').innerText();
   const to = title.includes('host2') ? 'host3' : 'host2';
   hafen('vm', 'migrate', 'vm1', to);
-  await page.getByRole('heading', { name: `vm1 runs on ${to}` }).waitFor();
+  await page.locator('main .where', { hasText: `Running on ${to}` }).waitFor();
   // That command holds it there.
   hafen('crm', 'resource', 'clear', 'vm1');
   const before = await lines.innerText();
@@ -46,9 +46,9 @@ test('a machine has a serial port and a screen, wherever it runs', async () => {
     const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
     return data.some((value, at) => at % 4 !== 3 && value > 100);
   });
-  await console.getByRole('button', { name: 'Type a text…' }).click();
+  await console.getByRole('button', { name: 'Type text…' }).click();
   await console.getByRole('textbox', { name: 'Text' }).fill('Grüße');
-  await console.getByRole('button', { name: 'Type it' }).click();
+  await console.getByRole('button', { name: 'Send' }).click();
   await console.getByText('This keyboard has no ü ß').waitFor();
   await isUsable(page);
   assert.deepEqual(faults, []);

@@ -11,11 +11,15 @@ import { strokes, type Layout } from './layouts';
 type Kind = 'serial' | 'screen';
 
 const RETRY_MS = 2000;
-/** The end of a connection that says why. */
+const PREVIEW_RETRY_MS = 30_000;
+const LOG_TIMEOUT_MS = 4000;
+/** The close code of a connection whose reason is a message for the user. */
 const REFUSED = 4000;
 
 const asked = new URLSearchParams(location.search);
 const machine = asked.get('machine') ?? '';
+/** A preview shows only the screen, and takes no input. */
+const isPreview = asked.has('preview');
 let kind: Kind = asked.get('kind') === 'screen' ? 'screen' : 'serial';
 
 const by = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
@@ -55,16 +59,16 @@ function show(): void {
   by('keys-label').hidden = by('layout-label').hidden = kind !== 'screen';
   const own = `?${new URLSearchParams({ machine, kind })}`;
   by<HTMLAnchorElement>('full').href = own;
-  history.replaceState(null, '', own);
+  if (!isPreview) history.replaceState(null, '', own);
 }
 
 function ended(event: CloseEvent): void {
   const why = event.code === REFUSED ? event.reason : '';
   const at = new Date().toLocaleTimeString([], { hour12: false });
   // Keep the last lines: they often show the cause.
-  statusLine.textContent = `${why || 'Cut off'}. Since ${at}; it is tried again.`;
+  statusLine.textContent = isPreview ? `${why || 'Disconnected'}.` : `${why || 'Disconnected'} (${at}). Reconnecting…`;
   place.classList.add('old');
-  retry = setTimeout(connect, RETRY_MS);
+  retry = setTimeout(connect, isPreview ? PREVIEW_RETRY_MS : RETRY_MS);
 }
 
 function connect(): void {
@@ -83,7 +87,7 @@ function connect(): void {
   };
   if (kind === 'serial') {
     opened.addEventListener('open', () => {
-      statusLine.textContent = 'No output yet: press Enter. One person at a time can use it.';
+      statusLine.textContent = 'Connected. Press Enter for a prompt.';
     });
     opened.addEventListener('message', ({ data }) => {
       isThere();
@@ -93,17 +97,19 @@ function connect(): void {
   }
   const fresh = new RFB(place, opened, { shared: true });
   fresh.scaleViewport = true;
+  fresh.viewOnly = isPreview;
   fresh.background = 'transparent';
   fresh.addEventListener('connect', () => {
     isThere();
     // The screen of the connection that ended.
     for (const old of [...place.children].slice(0, -1)) old.remove();
-    fresh.focus();
+    if (!isPreview) fresh.focus();
   });
   screen = fresh;
 }
 
 function begin(chosen: Kind): void {
+  clearTimeout(retry);
   kind = chosen;
   const old = socket;
   socket = null;
@@ -127,7 +133,18 @@ function begin(chosen: Kind): void {
       if (socket?.readyState === WebSocket.OPEN) socket.send(new TextEncoder().encode(data));
     });
     terminal.focus();
-  }
+    void replay(terminal);
+  } else connect();
+}
+
+/** Shows the end of the serial log, if there is one, and then connects. The server has removed its control sequences. */
+async function replay(own: Terminal): Promise<void> {
+  const path = `/api/v1/resources/${encodeURIComponent(machine)}/serial-log`;
+  const log = await fetch(path, { signal: AbortSignal.timeout(LOG_TIMEOUT_MS) })
+    .then((response) => response.json() as Promise<{ text?: string | null }>)
+    .catch(() => null);
+  if (terminal !== own) return;
+  own.write(log?.text ?? '');
   connect();
 }
 
@@ -172,6 +189,7 @@ by('type').addEventListener('click', () => {
 by('send').addEventListener('click', send);
 dialog.addEventListener('close', () => (text.value = ''));
 addEventListener('resize', () => terminal && fit.fit());
+document.body.classList.toggle('preview', isPreview);
 by('full').hidden = window.top === window;
 // Duplicates the theme code of the other pages, since a shared module would be one more file to load.
 const prefersDark = matchMedia('(prefers-color-scheme: dark)');

@@ -4,24 +4,36 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { Job } from '../job.svelte';
+  import { taskStatus } from '../model/task';
   import type { Fix, VmRequest } from '../model/types';
+  import Card from '../parts/Card.svelte';
   import Coded from '../parts/Coded.svelte';
   import Consequences from '../parts/Consequences.svelte';
-  import Waiting from '../parts/Waiting.svelte';
+  import Loading from '../parts/Loading.svelte';
+  import Problem from '../parts/Problem.svelte';
+  import State from '../parts/State.svelte';
+  import TaskProgress from '../parts/TaskProgress.svelte';
+  import { tasks } from '../tasks.svelte';
+  import { successors } from '../vm/successors';
 
-  /** The preview of a change to VMs, with its button. `request` is null while the form is incomplete. `next` is the page that follows. */
-  let {
-    request,
-    verb,
-    next,
-    idle,
-    done,
-  }: { request: VmRequest | null; verb: string; next: string; idle: string; done?: () => void } = $props();
+  /** The preview of a change to VMs, its button, and the progress and result of its task. */
+  type Props = {
+    /** `null` while the form is incomplete. `idle` is shown then. */
+    request: VmRequest | null;
+    idle: string;
+    verb: string;
+    /** The page that follows a success. */
+    next: string;
+    done?: () => void;
+    isRunning?: boolean;
+  };
+  let { request, verb, next, idle, done, isRunning = $bindable(false) }: Props = $props();
   let restrict = $state(false);
   let typed = $state('');
   let round = $state(0);
   const job = new Job();
-  /** While it is carried out, the hosts would answer that it exists already. */
+  const task = $derived(job.now ? tasks.get(String(job.now.number)) : undefined);
+  /** While the change runs, the hosts would answer that the VM exists already. */
   const found = asked(
     () => (request && !job.isBusy ? { wish: request, restrict, round } : null),
     api.considerGuest,
@@ -33,13 +45,23 @@
     !!found.value?.steps.length && !found.isWaiting && !job.isBusy && typed === (toDelete || typed),
   );
 
+  /** The VM's page, which Continue opens, has the explanation. */
+  const withoutCommand = (text: string) => text.replace(/ ?See `hafen explain [^`]*`/, '');
+
   async function apply(): Promise<void> {
     if (!request || !found.value) return;
-    const body = { wish: request, restrict, seen: found.value.seen, typed };
+    const change = request;
+    const body = { wish: change, restrict, seen: found.value.seen, typed };
+    if (request.change === 'delete' || request.change === 'rename') successors.set(request.vm, next);
     await job.begin(() => api.applyGuest(body));
+    if (job.error && 'vm' in change) successors.delete(change.vm);
     round += 1;
   }
 
+  $effect(() => {
+    isRunning = job.isBusy;
+    return () => (isRunning = false);
+  });
   $effect(() => {
     if (!job.now?.succeeded) return;
     done?.();
@@ -47,43 +69,70 @@
   });
 </script>
 
-<section class="beside">
-  <div class="head">
-    <h2>What comes of it</h2>
-    <span>{found.isWaiting ? 'the hosts are asked …' : ''}</span>
-  </div>
-  <Waiting on={found} />
-  {#if found.value}
-    {#each found.value.steps as step, at (at)}<p class="step"><Coded text={step} /></p>{:else}<p class="step">
-        There is nothing to do.
-      </p>{/each}
-    {#each found.value.refused_in_form as why, at (at)}<p class="step red">Left out: <Coded text={why} /></p>{/each}
-    {#if found.value.outcome}<Consequences
-        outcome={found.value.outcome}
-        next={found.value.next_failure ?? undefined}
-      />{/if}
-  {:else if !request}<p class="soft">{idle}</p>{/if}
-  {#if restrict || found.value?.offers_restrict || remedy?.do === 'restrict'}
-    <label class="tick">
-      <input type="checkbox" bind:checked={restrict} /> Keep it off the hosts that lack something
-    </label>
-  {/if}
-  {#if toDelete}<label class="typed">
-      Type its name <input bind:value={typed} autocomplete="off" autocapitalize="none" />
-    </label>{/if}
-  <div role="status">
-    {#if job.isBusy && !job.now?.succeeded}<p class="step blue">
-        This is being done. It goes on if you leave the page.
-      </p>{/if}
-    {#each [job.error, ...(job.now?.notes ?? [])].filter(Boolean) as note, at (at)}<p class="step red">
-        <Coded text={note} />
-      </p>{/each}
-  </div>
-  <div class="buttons">
-    {#if job.now?.succeeded}<a class="button main" href={next}>Done, with these warnings</a>
-    {:else}
-      <button class="main" disabled={!isReady || cluster.isCutOff} onclick={apply}>{verb}</button>
-      <span class="soft">At once, apart from your other changes.</span>
-    {/if}
-  </div>
-</section>
+<div class="vm-change">
+  <Card title={job.isBusy ? 'Progress' : 'Preview'}>
+    <div class="body">
+      {#if job.now && task}
+        <div class="actions"><State {...taskStatus(task)} /><b>{task.title}</b></div>
+        {#if !task.is_ended}<TaskProgress {task} />{/if}
+      {:else if job.isBusy && !job.now?.succeeded}<Loading text="Running…" />{/if}
+      {#each [job.error, ...(job.now?.notes ?? [])].filter(Boolean) as error, at (at)}<Problem
+          error={withoutCommand(error)}
+        />{/each}
+      {#if job.isBusy}
+        {#if !job.now?.succeeded}<p class="soft">The task continues if you leave this page.</p>{/if}
+      {:else if !request}<p class="soft">{idle}</p>
+      {:else if found.isWaiting}<Loading text="Checking on the hosts…" />
+      {:else if found.error}<Problem error={cluster.sentence(found.error)} retry={found.retry} />{/if}
+      {#if found.value}
+        <div class="steps">
+          {#each found.value.steps as step, at (at)}<p><Coded text={step} /></p>{:else}<p>Nothing to change.</p>{/each}
+          {#each found.value.refused_in_form as why, at (at)}<p class="red">Left out: <Coded text={why} /></p>{/each}
+        </div>
+        {#if found.value.outcome}
+          <Consequences outcome={found.value.outcome} next={found.value.next_failure ?? undefined} />
+        {/if}
+      {/if}
+      {#if restrict || found.value?.offers_restrict || remedy?.do === 'restrict'}
+        <label class="tick">
+          <input type="checkbox" bind:checked={restrict} /> Keep the VM off the hosts that lack something
+        </label>
+      {/if}
+      {#if toDelete && !job.isBusy}
+        <label>Type {toDelete} to confirm<input bind:value={typed} autocomplete="off" autocapitalize="none" /></label>
+      {/if}
+      <div class="actions">
+        {#if job.now?.succeeded}<a class="button main" href={next}>Continue</a>
+        {:else}
+          <button class={toDelete ? 'destructive' : 'main'} disabled={!isReady || cluster.isCutOff} onclick={apply}>
+            {verb}
+          </button>
+        {/if}
+        {#if task}<button onclick={() => tasks.show(task.id)}>Details</button>{/if}
+      </div>
+    </div>
+  </Card>
+</div>
+
+<style>
+  .vm-change {
+    position: sticky;
+    top: calc(var(--top) + var(--s3));
+    align-self: start;
+    min-width: 0;
+  }
+  .body,
+  .steps,
+  label:not(.tick) {
+    display: grid;
+    grid-template-columns: minmax(0, 1fr);
+    gap: var(--s1);
+    overflow-wrap: anywhere;
+  }
+  .body {
+    gap: var(--s3);
+  }
+  .tick {
+    margin: 0;
+  }
+</style>

@@ -16,6 +16,15 @@ test('the reason for a score is the step that decides it', () => {
 });
 
 test('a negative score forbids a host only if it is infinite', () => {
-  const word = (score: string) => standing({ score } as Standing, false).word;
-  expect(['-100', '0', '-INFINITY'].map(word)).toEqual(['may', 'may', 'may not']);
+  const shown = (score: string) => standing({ score } as Standing, 'down');
+  expect(['-100', '0', '-INFINITY'].map(shown)).toEqual([
+    { tone: 'good', text: 'Eligible, avoided' },
+    { tone: 'good', text: 'Eligible' },
+    { tone: 'bad', text: 'Not eligible' },
+  ]);
+  expect(standing({ score: '-INFINITY' } as Standing, 'running').tone).toBe('neutral');
+});
+
+test('a lost host is not said to run a resource, or not to', () => {
+  expect(standing({ runs_here: true } as Standing, 'unknown').text).toBe('May still run here');
 });

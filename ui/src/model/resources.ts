@@ -1,5 +1,5 @@
 /** Groups, clones and their instances, and the reason behind a score. */
-import type { Shown } from './marks';
+import type { Tone } from './tone';
 import type { Resource, Standing, View } from './types';
 
 /** The name without the number of an instance. */
@@ -57,10 +57,17 @@ export function deciding({ steps, score }: Pick<Standing, 'steps' | 'score'>): S
   return counted.filter((step) => weight(step) !== 0).sort((one, other) => weight(other) - weight(one))[0];
 }
 
-/** Whether a resource may run on a host. Only -INFINITY forbids it. */
-export function standing(host: Standing, isDown: boolean): Shown {
-  if (host.runs_here) return { mark: isDown ? 'wait' : 'run', word: isDown ? 'ran here' : 'runs here' };
-  if (host.unavailable) return { mark: 'no', word: 'not now' };
-  if (host.chosen) return { mark: 'next', word: 'will start' };
-  return host.score === '-INFINITY' ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
+/** What is known of a resource: it runs, is off on purpose, should run but does not, or may run on a lost host. */
+export type Situation = 'running' | 'stopped' | 'down' | 'unknown';
+
+/** Whether a resource may run on a host. Only -INFINITY forbids it, and that is an error only if the resource is down. */
+export function standing(host: Standing, situation: Situation): { tone: Tone; text: string } {
+  if (host.runs_here && situation === 'unknown') return { tone: 'warning', text: 'May still run here' };
+  if (host.runs_here)
+    return situation === 'down' ? { tone: 'bad', text: 'Failed here' } : { tone: 'good', text: 'Runs here' };
+  const tone = situation === 'down' ? 'bad' : 'neutral';
+  if (host.unavailable) return { tone, text: 'Unavailable' };
+  if (host.chosen) return { tone: 'busy', text: 'Next host' };
+  if (host.score == null || host.score === '-INFINITY') return { tone, text: 'Not eligible' };
+  return { tone: 'good', text: host.score.startsWith('-') ? 'Eligible, avoided' : 'Eligible' };
 }

@@ -7,31 +7,31 @@ import type { Line, Machine, NextFailure, MovePreview, SharedPlace, View } from 
 export function answer(preview: MovePreview, machine: Machine | undefined): string {
   switch (preview.answer) {
     case 'here':
-      return 'It runs here';
+      return 'Current host';
     case 'no':
-      return 'No';
+      return 'Not eligible';
     case 'live': {
       const took = machine?.move_took_ms;
-      const time = took == null ? '' : `, in about ${duration(Math.max(1, took / 1000))}`;
-      return preview.leaves.length ? 'Only if it is held there' : `Yes, live${time}`;
+      const time = took == null ? '' : `, about ${duration(Math.max(1, took / 1000))}`;
+      return preview.leaves.length ? 'Possible only with a rule' : `Live migration possible${time}`;
     }
     case 'restart':
-      return preview.leaves.length ? 'Only if it is held there' : 'Yes, but it is stopped meanwhile';
+      return preview.leaves.length ? 'Possible only with a rule' : 'Possible with a restart';
     case 'after-fencing':
-      return `Yes, once ${preview.waits_for ?? 'its host'} is off`;
+      return `Possible once ${preview.waits_for ?? 'the lost host'} is confirmed off`;
     default:
-      return 'Yes: it starts there';
+      return 'Can start here';
   }
 }
 
 /** The answer to several at once in a few words. */
 export function answerTogether({ here, fit, stay }: SharedPlace, isHeld: boolean): string {
   const wanted = fit.length + stay.length;
-  if (wanted === 0) return 'They run here';
-  if (fit.length === 0) return here.length ? 'None of the others' : 'None of them';
-  if (isHeld) return 'Only if they are held there';
-  if (stay.length) return `${fit.length} of ${wanted}`;
-  return here.length ? `Yes, the other ${wanted === 1 ? 'one' : wanted}` : `Yes, all ${wanted}`;
+  if (wanted === 0) return 'Current host';
+  if (fit.length === 0) return here.length ? 'None of the others can move here' : 'None can move here';
+  if (isHeld) return 'Possible only with a rule';
+  if (stay.length) return `${fit.length} of ${wanted} can move here`;
+  return here.length ? `The other ${wanted === 1 ? 'one' : wanted} can move here` : `All ${wanted} can move here`;
 }
 
 /** Describes how VMs move, and names those that are interrupted. */
@@ -39,36 +39,39 @@ export function way(lines: readonly Line[], moved: readonly string[]): { text: s
   const isStopped = ({ kind, subject }: Line) =>
     ['restarts', 'stops', 'nowhere'].includes(kind) && moved.includes(subject);
   const stopped = [...new Set(lines.filter(isStopped).map(({ subject }) => subject))];
-  if (stopped.length === 0) return { text: 'live: none is interrupted', isInterrupted: false };
+  if (stopped.length === 0) return { text: 'Live, no downtime', isInterrupted: false };
   const who = stopped.length === 1 ? `${stopped[0]} is` : `${names(stopped, 3)} are`;
-  return { text: `${stopped.length === moved.length ? 'each is' : who} stopped meanwhile`, isInterrupted: true };
+  return {
+    text: `${stopped.length === moved.length && moved.length > 1 ? 'All are' : who} restarted`,
+    isInterrupted: true,
+  };
 }
 
 /** Describes the effects on other resources, each in a few words. */
 export function others(lines: readonly Line[]): string {
   const verbs: Record<string, string> = {
-    'moves-live': 'moves, too',
+    'moves-live': 'migrates live',
     restarts: 'is restarted',
     stops: 'stops',
-    nowhere: 'would not run any more',
+    nowhere: 'cannot run afterwards',
     starts: 'starts',
     fenced: 'is fenced',
     changes: 'changes',
-    'left-alone': 'is left alone',
+    'left-alone': 'is unmanaged',
   };
   const effects = lines
     .filter((line) => line.subject)
     .map((line) => `${line.subject} ${verbs[line.kind] ?? line.kind}`);
-  return effects.length ? names(effects, 4) : 'nothing else moves';
+  return effects.length ? names(effects, 4) : 'Nothing';
 }
 
 /** Why room on the other hosts is no promise of recovery; empty where it is one. The forecast assumes quorum and working fencing. */
 export function doubtOf(view: View | null, lines: readonly Line[] = []): string {
   if (lines.some(({ kind }) => kind === 'unprotected' || kind === 'left-alone'))
-    return 'There is room elsewhere, but this change reduces protection.';
-  if (!view || lostHosts(view).size) return 'As now: another host is missing already.';
+    return 'The other hosts have room, but this change reduces protection.';
+  if (!view || lostHosts(view).size) return 'Another host is already missing.';
   const isWeak = view.problems.some(({ kind }) => ['not-protected', 'weakness', 'warning'].includes(kind));
-  return isWeak ? 'There is room elsewhere, but see the warnings on the board.' : '';
+  return isWeak ? 'The other hosts have room, but see the warnings on the Overview.' : '';
 }
 
 /** Compares the effects of losing any one host before and after the changes. `stopped`: the resources that they stop for good. */
@@ -85,7 +88,7 @@ export function nextFailure(
   if (fresh) {
     const lost = fresh.resources.filter((id) => isFresh(fresh.host, id));
     return {
-      text: `If ${fresh.host} fails then, ${names([...new Set(lost)], 3)} would not start again.`,
+      text: `If ${fresh.host} fails afterwards, ${names([...new Set(lost)], 3)} cannot restart.`,
       isWorse: true,
     };
   }
@@ -94,24 +97,17 @@ export function nextFailure(
     .map((one) => one.split(' ')[1] ?? '')
     .filter((id) => !stopped.includes(id));
   if (gone.length)
-    return { text: `Better than now: ${names([...new Set(gone)], 3)} would start again, too.`, isWorse: false };
+    return { text: `Better than now: ${names([...new Set(gone)], 3)} can also restart.`, isWorse: false };
   const first = next.then[0];
   if (first)
     return {
-      text: `As now: if ${first.host} fails, ${names([...new Set(first.resources)], 3)} would not start again.`,
+      text: `Unchanged: if ${first.host} fails, ${names([...new Set(first.resources)], 3)} cannot restart.`,
       isWorse: false,
     };
-  return { text: doubt || 'Any one host may then fail, as now.', isWorse: false };
-}
-
-/** Describes the effect of the next failure in a healthy cluster. If several hosts would leave something down, only the first is named. */
-export function outlook(next: NextFailure): string {
-  const first = next.now[0];
-  if (!first) return 'Any one host may fail: all of them would start again elsewhere.';
-  return `If ${first.host} fails, ${names([...new Set(first.resources)], 3)} would not start again.`;
+  return { text: doubt || 'Still protected against the failure of one host.', isWorse: false };
 }
 
 /** The memory that is left afterwards. */
 export function freeThen(host: string, freeMib: number | null, mib: number): string {
-  return freeMib === null ? '' : `${host} ${memory(Math.max(0, freeMib - mib))}`;
+  return freeMib === null ? '' : `${memory(Math.max(0, freeMib - mib))} on ${host}`;
 }

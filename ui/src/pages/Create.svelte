@@ -1,174 +1,156 @@
 <script lang="ts">
   import { api } from '../api';
   import { asked } from '../asked.svelte';
+  import { cluster } from '../cluster.svelte';
   import Choice from '../forms/Choice.svelte';
   import Input from '../forms/Input.svelte';
   import Row from '../forms/Row.svelte';
   import VmChange from '../forms/VmChange.svelte';
   import { memory } from '../model/format';
+  import { blankVm, creationOf, EXISTING, FOLDER, newDisk, newVmErrors, placeOf, type NewVm } from '../model/hardware';
   import { toImport, toResource } from '../model/route';
-  import type { VmRequest } from '../model/types';
+  import { limitsOf } from '../model/sizes';
+  import Card from '../parts/Card.svelte';
   import Icon from '../parts/Icon.svelte';
+  import Page from '../parts/Page.svelte';
+  import Waiting from '../parts/Waiting.svelte';
+  import FormWithPreview from '../vm/FormWithPreview.svelte';
 
-  /** The location of a disk is a pool's name or one of these. No pool can have such a name. */
-  const [FOLDER, EXISTING] = ['/', '//'];
-  const supplies = asked(() => true, api.supplies);
-  const pools = $derived(supplies.value?.pools ?? []);
+  const KEPT = 'hafen-new-vm';
+  /** The input survives a reload and a visit to another page. */
+  const form = $state({ ...blankVm(), ...(JSON.parse(sessionStorage.getItem(KEPT) ?? '{}') as Partial<NewVm>) });
+  $effect(() => sessionStorage.setItem(KEPT, JSON.stringify(form)));
+  let isRunning = $state(false);
+
+  const loading = asked(() => true, api.supplies);
+  const supplies = $derived(loading.value);
   const places = $derived({
     ...Object.fromEntries(
-      pools.map((pool) => [
-        pool.name,
-        `new, in ${pool.name}${pool.free_mib == null ? '' : ` (${memory(pool.free_mib)} free)`}`,
+      (supplies?.pools ?? []).map(({ name, free_mib: free }) => [
+        name,
+        `Pool ${name}${free == null ? '' : ` (${memory(free)} free)`}`,
       ]),
     ),
-    [FOLDER]: 'new, in a shared folder',
-    [EXISTING]: 'a file or device that exists',
+    [FOLDER]: 'Shared folder',
+    [EXISTING]: 'Existing file or device',
   });
-  const KEPT = 'hafen-new-machine';
-  const BLANK = {
-    name: '',
-    memory: '2G',
-    most: '',
-    cpus: '2',
-    iso: '',
-    priority: '',
-    folder: '',
-    kernel: '',
-    initrd: '',
-    append: '',
-    disks: [{ place: '', size: '20G', path: '' }],
-    bridges: null as string | null,
-    isStopped: false,
-  };
-  /** The input survives a reload and a visit to another page. */
-  const form = $state({ ...BLANK, ...(JSON.parse(sessionStorage.getItem(KEPT) ?? '{}') as Partial<typeof BLANK>) });
-  $effect(() => sessionStorage.setItem(KEPT, JSON.stringify(form)));
-  const { disks } = $derived(form);
+  const hosts = $derived({
+    '': 'Automatic',
+    ...Object.fromEntries(
+      Object.entries(cluster.view?.hosts ?? {}).flatMap(([name, { state }]) =>
+        state === 'online' ? [[name, name]] : [],
+      ),
+    ),
+  });
   /** The bridges of the site file, or else those that all hosts have. */
-  const site = asked(() => (supplies.value?.bridges.length === 0 ? true : null), api.site);
+  const site = asked(() => (supplies?.bridges.length === 0 ? true : null), api.site);
   const offered = $derived.by(() => {
     const [first = [], ...others] =
       site.value?.hosts.map((host) => host.interfaces.flatMap((one) => (one.kind === 'bridge' ? one.name : []))) ?? [];
-    return site.value
-      ? first.filter((name) => others.every((all) => all.includes(name)))
-      : (supplies.value?.bridges ?? []);
+    return site.value ? first.filter((name) => others.every((all) => all.includes(name))) : (supplies?.bridges ?? []);
   });
-  const bridges = $derived(form.bridges ?? offered[0] ?? '');
-  const placeOf = (disk: { place: string }) => disk.place || (pools[0]?.name ?? FOLDER);
-  const hasFolder = $derived(disks.some((disk) => placeOf(disk) === FOLDER));
+  const bridges = $derived(form.bridges ?? offered.slice(0, 1));
+  const setBridge = (at: number, bridge: string) => (form.bridges = bridges.with(at, bridge));
 
-  const lack = $derived.by(() => {
-    if (!form.name.trim()) return 'Give it a name.';
-    if (!/^\d+$/.test(form.cpus.trim()) || !/^(-?\d{1,7})?$/.test(form.priority.trim()))
-      return 'CPUs and priority are whole numbers.';
-    if (disks.some((disk) => placeOf(disk) === EXISTING && !disk.path.trim())) return 'Give the path of the disk.';
-    return hasFolder && !form.folder.trim() && !supplies.value?.folder ? 'Name the shared folder for its disk.' : '';
-  });
-  const request = $derived.by((): VmRequest => {
-    const given = (text: string) => text.trim() || null;
-    const disk = (one: (typeof disks)[number]) =>
-      placeOf(one) === EXISTING
-        ? { path: one.path.trim() }
-        : { size: one.size, pool: placeOf(one) === FOLDER ? null : placeOf(one) };
-    return {
-      change: 'create',
-      name: form.name.trim(),
-      memory: form.memory,
-      max_memory: given(form.most),
-      cpus: Number(form.cpus),
-      disks: disks.map(disk),
-      folder: hasFolder ? given(form.folder) : null,
-      iso: given(form.iso),
-      bridges: bridges.split(/[\s,]+/).filter(Boolean),
-      kernel: given(form.kernel),
-      initrd: given(form.initrd),
-      append: given(form.append),
-      priority: given(form.priority) ? Number(form.priority) : null,
-      is_stopped: form.isStopped,
-    };
-  });
+  const errors = $derived<Record<string, string>>(
+    supplies && !isRunning ? newVmErrors(form, supplies, limitsOf(cluster.view, supplies), cluster.view) : {},
+  );
+  const missing = $derived(
+    Object.keys(errors).length ? 'Correct the marked fields.' : form.name.trim() ? '' : 'Enter a name.',
+  );
 </script>
 
-<div class="answer-head">
-  <h1>New machine</h1>
-  <p>Or <a href={toImport()}>import one that exists</a>.</p>
-</div>
-<div class="split editor narrow">
-  <div>
-    <Input label="Name" bind:value={form.name} />
-    <Input label="Memory" bind:value={form.memory} about="Such as 512M or 4G." />
-    <Input
-      label="Maximum memory"
-      bind:value={form.most}
-      placeholder="the same"
-      about="Its memory can grow up to this while it runs."
-    />
-    <Input label="CPUs" bind:value={form.cpus} />
-    {#each disks as disk, at (disk)}
-      <Row label="Disk {at + 1}">
-        {#snippet children(id)}
-          <Choice
-            label="Place of disk {at + 1}"
-            value={placeOf(disk)}
-            among={places}
-            choose={(place) => (disk.place = place)}
-          />
-          {#if placeOf(disk) === EXISTING}<input
-              {id}
-              bind:value={disk.path}
-              placeholder="/dev/vg/volume"
-              spellcheck="false"
-            />
-          {:else}<input {id} class="short" bind:value={disk.size} />{/if}
-          <button class="quiet" aria-label="Remove disk {at + 1}" onclick={() => disks.splice(at, 1)}>
-            <Icon name="x" />
+{#snippet text(
+  key: 'name' | 'memory' | 'most' | 'cpus' | 'priority' | 'folder' | 'iso' | 'kernel' | 'initrd',
+  label: string,
+  about = '',
+  placeholder = '',
+)}
+  <Input {label} {about} {placeholder} error={errors[key] ?? ''} bind:value={form[key]} />
+{/snippet}
+
+{#snippet remove(what: string, onclick: () => void)}
+  <button class="quiet" aria-label="Remove {what}" {onclick}><Icon name="x" /></button>
+{/snippet}
+
+<Page title="New VM">
+  {#snippet actions()}<a class="button" href={toImport()}>Import existing VMs…</a>{/snippet}
+  <Waiting on={loading} what="pools and bridges" />
+  {#if supplies}
+    <FormWithPreview isLocked={isRunning}>
+      <Card title="General">
+        {@render text('name', 'Name')}
+        {#if !form.isStopped}
+          <Row label="Host" about="Applies only to the first start.">
+            {#snippet children(id)}
+              <Choice {id} value={form.host} among={hosts} choose={(host) => (form.host = host)} />
+            {/snippet}
+          </Row>
+        {/if}
+        {@render text('memory', 'Memory', 'Such as 512M or 4G.')}
+        {@render text('cpus', 'vCPUs')}
+        {@render text('iso', 'ISO image', 'The path of an image to install from, on all hosts.', 'None')}
+        <label class="tick"><input type="checkbox" bind:checked={form.isStopped} /> Do not start the VM yet</label>
+      </Card>
+      <Card title="Disks">
+        {#snippet actions()}
+          <button class="quiet" onclick={() => form.disks.push(newDisk())}><Icon name="plus" />Add disk</button>
+        {/snippet}
+        {#each form.disks as disk, at (disk)}
+          <Row label="Disk {at + 1}" error={errors[`disk ${at}`]}>
+            {#snippet children(id, aria)}
+              {#if placeOf(disk, supplies) === EXISTING}
+                <input {id} bind:value={disk.path} placeholder="/dev/vg/volume" spellcheck="false" {...aria} />
+              {:else}<input {id} class="short" bind:value={disk.size} {...aria} />{/if}
+              <Choice
+                label="Storage of disk {at + 1}"
+                value={placeOf(disk, supplies)}
+                among={places}
+                choose={(place) => (disk.place = place)}
+              />
+              {@render remove(`disk ${at + 1}`, () => form.disks.splice(at, 1))}
+            {/snippet}
+          </Row>
+        {:else}<p class="soft">No disks</p>{/each}
+        {#if form.disks.some((disk) => placeOf(disk, supplies) === FOLDER)}
+          {@render text('folder', 'Shared folder', 'All hosts must have it under this path.', supplies.folder ?? '')}
+        {/if}
+      </Card>
+      <Card title="Network">
+        {#snippet actions()}
+          <button class="quiet" onclick={() => (form.bridges = [...bridges, offered[0] ?? ''])}>
+            <Icon name="plus" />Add network card
           </button>
         {/snippet}
-      </Row>
-    {/each}
-    <button class="quiet" onclick={() => disks.push({ place: '', size: '20G', path: '' })}>
-      <Icon name="plus" />Add a disk
-    </button>
-    {#if hasFolder}
-      <Input
-        label="Shared folder"
-        bind:value={form.folder}
-        placeholder={supplies.value?.folder ?? ''}
-        about="All hosts must have it under this path. Pools are made on the page Site."
-      />
-    {/if}
-    <Input
-      label="ISO"
-      bind:value={form.iso}
-      placeholder="none"
-      about="The path of an image to install from, on all hosts."
-    />
-    <Input
-      label="Bridges"
-      bind:value={() => bridges, (text) => (form.bridges = text)}
-      placeholder="no network"
-      offers={offered}
-      about="One network card for each, such as br0 dmz."
-    />
-    <Input
-      label="Start priority"
-      bind:value={form.priority}
-      placeholder="0"
-      about="Higher ones start first, and keep their place when room is short."
-    />
-    <label class="tick"><input type="checkbox" bind:checked={form.isStopped} /> Do not start it yet</label>
-    <details>
-      <summary>Boot a kernel directly <span>paravirtual on Xen</span></summary>
-      <Input label="Kernel" bind:value={form.kernel} />
-      <Input label="Initrd" bind:value={form.initrd} />
-      <Input label="Command line" bind:value={form.append} />
-    </details>
-  </div>
-  <VmChange
-    request={lack || supplies.isWaiting || site.isWaiting ? null : request}
-    idle={lack}
-    verb="Create it"
-    done={() => sessionStorage.removeItem(KEPT)}
-    next={toResource(form.name.trim())}
-  />
-</div>
+        {#each bridges as bridge, at (at)}
+          <Row label="Network card {at + 1}">
+            {#snippet children(id)}
+              {#if offered.length}<Choice {id} value={bridge} among={offered} choose={(one) => setBridge(at, one)} />
+              {:else}<input {id} placeholder="Bridge" bind:value={() => bridge, (one) => setBridge(at, one)} />{/if}
+              {@render remove(`network card ${at + 1}`, () => (form.bridges = bridges.toSpliced(at, 1)))}
+            {/snippet}
+          </Row>
+        {:else}<p class="soft">{site.isWaiting ? 'Loading bridges…' : 'No network cards'}</p>{/each}
+      </Card>
+      <Card title="Advanced">
+        {@render text('most', 'Maximum memory', 'The memory can grow up to this while the VM runs.', 'Same as memory')}
+        {@render text('priority', 'Start priority', 'VMs with a higher priority start first.', '0')}
+        {@render text('kernel', 'Kernel', 'Boots this kernel directly. On Xen, the VM is then paravirtual.', 'None')}
+        {#if form.kernel.trim() || form.initrd || form.append}
+          {@render text('initrd', 'Initrd')}
+          <Input label="Command line" bind:value={form.append} />
+        {/if}
+      </Card>
+      {#snippet preview()}
+        <VmChange
+          request={missing || site.isWaiting ? null : creationOf(form, supplies, bridges)}
+          idle={missing}
+          verb="Create"
+          bind:isRunning
+          done={() => sessionStorage.removeItem(KEPT)}
+          next={toResource(form.name.trim())}
+        />
+      {/snippet}
+    </FormWithPreview>
+  {/if}
+</Page>

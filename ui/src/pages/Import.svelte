@@ -3,52 +3,58 @@
 
   import { api } from '../api';
   import { asked } from '../asked.svelte';
-  import Row from '../forms/Row.svelte';
   import VmChange from '../forms/VmChange.svelte';
+  import Card from '../parts/Card.svelte';
   import Coded from '../parts/Coded.svelte';
+  import Page from '../parts/Page.svelte';
+  import Waiting from '../parts/Waiting.svelte';
+  import FormWithPreview from '../vm/FormWithPreview.svelte';
 
   let { given }: { given: string } = $props();
   const named = untrack(() => given.split(/[\s,]+/).filter(Boolean));
-  let ticked = $state(named.length ? named : null);
+  let selected = $state(named.length ? named : null);
   let definition = $state('');
+  let isRunning = $state(false);
   const found = asked(
     () => true,
     () => api.considerGuest({ wish: { change: 'import', names: [], definition: null }, restrict: true }),
   );
   const names = $derived([...new Set([...named, ...(found.value?.names ?? [])])]);
-  /** At first all are ticked, unless a definition is given. */
-  const chosen = $derived(ticked ?? (definition.trim() ? [] : names));
+  /** At first all are selected, unless a definition is given. */
+  const chosen = $derived(selected ?? (definition.trim() ? [] : names));
   const toggle = (name: string) =>
-    (ticked = chosen.includes(name) ? chosen.filter((one) => one !== name) : [...chosen, name]);
+    (selected = chosen.includes(name) ? chosen.filter((one) => one !== name) : [...chosen, name]);
 </script>
 
-<div class="answer-head">
-  <h1>Import machines</h1>
-  <p>Those that run keep running, and the others stay off.</p>
-</div>
-{#if found.error}<p class="red" role="alert"><Coded text={found.error} /></p>{/if}
-<div class="split editor narrow">
-  <div>
-    <fieldset class="ticks">
-      <legend>Guests of libvirt or xl</legend>
-      {#each names as name (name)}
-        <label><input type="checkbox" checked={chosen.includes(name)} onchange={() => toggle(name)} /> {name}</label>
-      {:else}{found.isWaiting ? 'The hosts are asked …' : 'There are none that could be imported.'}{/each}
-    </fieldset>
-    {#each found.value?.refused_in_form ?? [] as why, at (at)}<p class="step soft">
-        Not offered: <Coded text={why} />
-      </p>{/each}
-    <Row label="Or a definition" about="The XML of a libvirt domain, or a file of xl.">
-      {#snippet children(id)}<textarea {id} class="code" rows="14" bind:value={definition} spellcheck="false"
-        ></textarea>{/snippet}
-    </Row>
-  </div>
-  <VmChange
-    request={chosen.length || definition.trim()
-      ? { change: 'import', names: chosen, definition: definition.trim() || null }
-      : null}
-    idle="Tick a guest, or paste a definition."
-    verb="Import"
-    next="/"
-  />
-</div>
+<Page title="Import VMs">
+  {#snippet facts()}Running VMs keep running, and the others stay off.{/snippet}
+  <FormWithPreview isLocked={isRunning}>
+    <Card title="VMs of libvirt or xl">
+      <Waiting on={found} what="the VMs on the hosts" />
+      <div class="ticks">
+        {#each names as name (name)}
+          <label><input type="checkbox" checked={chosen.includes(name)} onchange={() => toggle(name)} /> {name}</label>
+        {:else}{found.value ? 'The hosts have no VMs to import.' : ''}{/each}
+      </div>
+      {#each found.value?.refused_in_form ?? [] as why, at (at)}
+        <p class="soft">Not offered: <Coded text={why} /></p>
+      {/each}
+    </Card>
+    <Card title="Definition">
+      <p class="soft">Or paste the XML of a libvirt domain, or an xl configuration.</p>
+      <textarea class="code" rows="14" aria-label="Definition to import" bind:value={definition} spellcheck="false"
+      ></textarea>
+    </Card>
+    {#snippet preview()}
+      <VmChange
+        request={chosen.length || definition.trim()
+          ? { change: 'import', names: chosen, definition: definition.trim() || null }
+          : null}
+        idle="Select a VM, or paste a definition."
+        verb="Import"
+        bind:isRunning
+        next="/"
+      />
+    {/snippet}
+  </FormWithPreview>
+</Page>

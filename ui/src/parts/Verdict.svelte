@@ -21,47 +21,48 @@
 
 <div class="verdict">
   {#if !found}
-    <p class="soft">{moving.error ?? 'is being worked out …'}</p>
+    <p class="soft">{moving.error ?? 'Calculating…'}</p>
   {:else if found.shared}
     <Together {column} {found} shared={found.shared} {next} />
   {:else if found.place.runs_here}
-    <p class="answer"><Mark mark="run" /><b>It runs here</b></p>
+    <p class="answer"><Mark mark="run" /><b>Current host</b></p>
   {:else if found.place.obstacles.length}
-    <p class="answer"><Mark mark="no" /><b>No</b></p>
+    <p class="answer"><Mark mark="no" /><b>Not eligible</b></p>
     {#each found.place.obstacles as obstacle, at (at)}<p>{obstacle}</p>{/each}
   {:else if !preview}
-    <p class="answer"><Mark mark="yes" /><b>Yes</b></p>
-    <p class="soft">{found.error ?? 'What follows is being worked out …'}</p>
+    <p class="answer"><Mark mark="yes" /><b>Eligible</b></p>
+    <p class="soft">{found.error ?? 'Calculating…'}</p>
   {:else if preview.answer === 'no'}
-    <p class="answer"><Mark mark="no" /><b>No</b></p>
+    <p class="answer"><Mark mark="no" /><b>Not eligible</b></p>
     {#each preview.why as why, at (at)}<p>{why}</p>{/each}
   {:else}
     <p class="answer"><Mark mark="yes" /><b>{answer(preview, machine)}</b></p>
     <dl>
       {#if preview.leaves.length}
-        <dt>Otherwise</dt>
-        <dd>it would go back: {preview.leaves.join(' ')}</dd>
-        <dt>Hold it</dt>
+        <dt>Without a rule</dt>
+        <dd>The VM would move back. {preview.leaves.join(' ')}</dd>
+        <dt>Keep here</dt>
         <dd>
           <Hold />
         </dd>
       {/if}
-      <dt>With it</dt>
+      <dt>Also moves</dt>
       <dd>{others(preview.others)}</dd>
       {#if column.freeMib !== null}
-        <dt>Free then</dt>
+        <dt>Free memory afterwards</dt>
         <dd>{freeThen(column.name, column.freeMib, machine?.memory_mib ?? 0)}</dd>
       {/if}
       {#if !moving.isBrief}<dt>If a host fails</dt>
-        <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>{/if}
+        <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'Calculating…'}</dd>{/if}
     </dl>
   {/if}
   {#if found && !found.place.runs_here && !found.place.obstacles.length && preview?.answer !== 'no'}
     {#if moving.isDragged}
-      <p><b>Drop {found.shared ? 'them' : 'it'} on {column.name}.</b></p>
+      <p><b>Drop to migrate to {column.name}.</b></p>
     {:else}
       <button class={[{ main: moving.over === column.name }]} onclick={() => take(column.name)}>
-        Move {found.shared ? found.shared.fit.length : 'it'} here {#if moving.over === column.name}<kbd>Enter</kbd>{/if}
+        {found.shared ? `Migrate ${found.shared.fit.length} here` : 'Migrate here'}
+        {#if moving.over === column.name}<kbd>Enter</kbd>{/if}
       </button>
     {/if}
   {/if}
