@@ -215,6 +215,10 @@ fn task_of_part<'t>(tasks: &'t [Task], change: &DescribedChange, part: &Part) ->
         let is_in_time = task.ended_ms.is_none_or(|ended_ms| change.at_ms <= ended_ms);
         match task.kind {
             TaskKind::Migrate => is_move && is_subject,
+            // A start or stop is in the configuration before its task is.
+            TaskKind::Power if matches!(part.effect, Effect::Start | Effect::Stop) => {
+                is_subject && is_same_user && is_in_time
+            }
             _ if is_move => evacuates(task) && is_same_user,
             _ => is_subject && is_same_user && is_in_time && task.created_ms <= change.at_ms,
         }
@@ -315,13 +319,15 @@ impl Timeline {
                 parts.push(part);
                 continue;
             };
-            // Only a task that has made a single change can be undone by it.
+            // The undo of a change takes a task back only if the task did nothing else.
             if !matches!(part.effect, Effect::Move | Effect::Release)
                 && entry.version.as_ref() != Some(&change.version)
             {
-                entry.undo = undo
-                    .clone()
-                    .filter(|_| entry.version.is_none() && entry.result == Some(TaskState::Succeeded));
+                let is_setting = task.is_some_and(|task| {
+                    task.state == TaskState::Succeeded
+                        && matches!(task.kind, TaskKind::Power | TaskKind::Drain)
+                });
+                entry.undo = undo.clone().filter(|_| is_setting && entry.version.is_none());
             }
             entry.version.get_or_insert_with(|| change.version.clone());
             entry.user = entry.user.take().or_else(|| change.user.clone());
@@ -330,7 +336,13 @@ impl Timeline {
             return;
         }
         let phrases: Vec<&str> = parts.iter().map(|part| part.words.as_str()).collect();
-        let what = if phrases.is_empty() { "changed the configuration".to_owned() } else { list(&phrases) };
+        let what = match &phrases[..] {
+            [] => "changed the configuration".to_owned(),
+            [first, second, _, _, ..] => {
+                format!("{first}, {second} and made {} more changes", phrases.len() - 2)
+            }
+            few => list(few),
+        };
         let text = format!("{} {what}", change.user.as_deref().unwrap_or("Hafen"));
         let undo = match parts[..] {
             [Part { effect: Effect::Move, names, .. }] if names.len() == 2 => {

@@ -37,7 +37,9 @@ pub(super) enum Effect {
     Move,
     /// Removes that constraint.
     Release,
+    /// Stops or deletes a resource.
     Stop,
+    /// Starts or adds one.
     Start,
     Other,
 }
@@ -130,11 +132,8 @@ pub(super) fn parts(before: &Cib, after: &Cib) -> Vec<Part> {
                 resource_changes(before, old, new)
             }
             ("primitive" | "group" | "clone" | "master" | "bundle", None, Some(element)) => {
-                vec![part(
-                    Effect::Other,
-                    &members(element),
-                    format!("{verb} the {} {id}", noun(cib, element)),
-                )]
+                let effect = if touch == ObjectChange::Deleted { Effect::Stop } else { Effect::Start };
+                vec![part(effect, &members(element), format!("{verb} the {} {id}", noun(cib, element)))]
             }
             ("node", Some((old, new)), _) => host_changes(old, new),
             ("node", None, Some(node)) => {
@@ -153,7 +152,16 @@ pub(super) fn parts(before: &Cib, after: &Cib) -> Vec<Part> {
             ("fencing-topology" | "fencing-level", ..) => {
                 other("changed the order of fence devices".to_owned())
             }
-            ("alerts" | "tags", ..) => other(format!("changed the {}", object.element)),
+            ("alerts", ..) => other("changed the alerts".to_owned()),
+            ("tag" | "tags", ..) => {
+                let tagged = |cib: &Cib| tagged(cib, (object.element == "tag").then_some(id));
+                let (old, new) = (tagged(before), tagged(after));
+                let names: BTreeSet<&str> =
+                    old.symmetric_difference(&new).map(|(name, _)| name.as_str()).collect();
+                let names: Vec<&str> = names.into_iter().collect();
+                let whose = if names.is_empty() { String::new() } else { format!(" of {}", list(&names)) };
+                vec![part(Effect::Other, &names, format!("changed the tags{whose}"))]
+            }
             (element, ..) => other(format!("{verb} the {element} {id}").trim_end().to_owned()),
         });
     }
@@ -177,6 +185,14 @@ fn find<'c>(cib: &'c Cib, object: &Conflict) -> Option<Element<'c>> {
         .flat_map(Element::descendants)
         .filter(is_it)
         .find(|pair| pair.attribute("name") == Some(object.id.as_str()))
+}
+
+/// Returns the tagged objects, each with its tag: for one tag, or for all.
+fn tagged(cib: &Cib, wanted: Option<&str>) -> BTreeSet<(String, String)> {
+    let tags = cib.configuration().and_then(|all| all.child("tags")).into_iter().flat_map(Element::children);
+    let tags = tags.filter(|tag| wanted.is_none() || tag.id() == wanted);
+    let pairs = tags.flat_map(|tag| tag.children().filter_map(move |one| one.id().zip(tag.id())));
+    pairs.map(|(name, tag)| (name.to_owned(), tag.to_owned())).collect()
 }
 
 fn noun(cib: &Cib, element: Element<'_>) -> &'static str {
@@ -224,6 +240,9 @@ fn resource_changes<'c>(before: &'c Cib, old: Element<'c>, new: Element<'c>) -> 
             parts.push(part(Effect::Other, &names, format!("added the resource {id}")));
             continue;
         };
+        if earlier.attribute("description") != resource.attribute("description") {
+            parts.push(part(Effect::Other, &names, format!("changed the notes of {id}")));
+        }
         let mut settings = Vec::new();
         let changed = differences(earlier, resource);
         for (&name, &value) in &changed {

@@ -140,9 +140,9 @@ impl Incident {
         sorted.sort_by_key(|step| step.at_ms);
         let ended_ms = case.ended_ms();
         let period = case.began_ms.saturating_sub(EARLY_PLAN_MS)..=ended_ms.unwrap_or(u64::MAX);
-        let told = sorted.iter().filter(|step| is_in_summary(step.kind, case, ended_ms));
+        let main = sorted.iter().filter(|step| is_in_summary(step.kind, case, ended_ms));
         let sentences: Vec<String> =
-            told.map(|step| format!("{}. ", describe(step, &facts.fencings).1)).collect();
+            main.map(|step| format!("{}. ", describe(step, &facts.fencings).1)).collect();
         Self {
             summary: IncidentSummary {
                 id,
@@ -197,11 +197,11 @@ impl Incident {
             }
             None => writeln!(text, "- Ongoing"),
         };
-        for (heading, all) in [("VM", &self.summary.vms), ("Resource", &self.resources)] {
+        for (heading, all) in [("VMs", &self.summary.vms), ("resources", &self.resources)] {
             if !all.is_empty() {
                 let _ = write!(
                     text,
-                    "\n## Affected {heading}s\n\n| {heading} | Host | Outcome | Downtime |\n|---|---|---|---|\n"
+                    "\n## Affected {heading}\n\n| Name | Host | Outcome | Downtime |\n|---|---|---|---|\n"
                 );
             }
             for one in all {
@@ -366,7 +366,7 @@ fn step_of(step: &Step<'_>, case: &Case<'_>, fencings: &[FenceRecord]) -> Incide
     let names = step.hosts.iter().chain(&step.resources).copied().chain(hit.map(|outage| outage.resource));
     IncidentStep {
         at_ms: step.at_ms,
-        last_ms: step.last_ms,
+        last_ms: if step.kind == StepKind::FenceBegan { step.at_ms } else { step.last_ms },
         tone,
         text,
         output: step.outputs.iter().map(|&output| output.to_owned()).collect(),

@@ -216,13 +216,23 @@ fn coverage(logs: &BTreeMap<&str, &HostLog>) -> Option<(u64, bool)> {
     Some((unbroken.fold(latest, u64::min), true))
 }
 
+/// Returns for each event the time of the next equal one.
+fn repetitions(events: &[&Event]) -> Vec<Option<u64>> {
+    let mut next = BTreeMap::new();
+    let mut times: Vec<Option<u64>> =
+        events.iter().rev().map(|event| next.insert(identity(event), event.wall_ms)).collect();
+    times.reverse();
+    times
+}
+
 pub(super) fn merge<'a>(logs: &BTreeMap<&'a str, &'a HostLog>, now_ms: u64) -> MergedLog<'a> {
     let (since_ms, is_truncated) = coverage(logs).unwrap_or((now_ms, false));
     let mut events: Vec<MergedEvent<'a>> = Vec::new();
     let mut known: BTreeMap<Identity<'a>, BTreeSet<(u64, usize)>> = BTreeMap::new();
     for (&host, &log) in logs {
         let mut fencings: BTreeMap<u64, &str> = BTreeMap::new();
-        for event in log.events().filter(|event| event.wall_ms >= since_ms) {
+        let own: Vec<&Event> = log.events().filter(|event| event.wall_ms >= since_ms).collect();
+        for (&event, again_ms) in own.iter().zip(repetitions(&own)) {
             if event.kind == EventKind::FenceResult {
                 fencings.insert(event.number, &event.subject);
             }
@@ -230,7 +240,13 @@ pub(super) fn merge<'a>(logs: &BTreeMap<&'a str, &'a HostLog>, now_ms: u64) -> M
             let (at_ms, equal) = (event.wall_ms, known.entry(identity(event)).or_default());
             let near = equal
                 .range((at_ms.saturating_sub(SAME_EVENT_MS), 0)..(at_ms.saturating_add(SAME_EVENT_MS), 0));
-            let unseen = near.filter(|(_, index)| !events[*index].witnesses.contains(&host));
+            // The other host may have missed this event, and logged only its repetition.
+            let is_nearest = |other_ms: u64| {
+                again_ms.is_none_or(|again_ms| at_ms.abs_diff(other_ms) <= again_ms.abs_diff(other_ms))
+            };
+            let unseen = near.filter(|(other_ms, index)| {
+                is_nearest(*other_ms) && !events[*index].witnesses.contains(&host)
+            });
             match unseen.min_by_key(|(other_ms, _)| other_ms.abs_diff(at_ms)).copied() {
                 Some((_, index)) => {
                     let same = &mut events[index];

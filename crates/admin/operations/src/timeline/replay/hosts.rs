@@ -89,6 +89,8 @@ impl<'a> Replay<'a> {
             EventKind::DaemonTimeout if is_seen => return self.note(StepKind::DaemonAway, one),
             EventKind::FenceHeld if is_seen => return self.note(StepKind::FenceHeld, one),
             EventKind::FenceHuman if is_seen => return self.note(StepKind::AwaitsReset, one),
+            // A booting host's daemon may start before its Corosync.
+            EventKind::BusLost => return self.away.contains_key(one.event.host.as_str()),
             EventKind::FenceOn => return self.note(StepKind::PowerOnFailed, one),
             EventKind::Quorum | EventKind::DaemonTimeout | EventKind::FenceHeld | EventKind::FenceHuman => {}
             _ => return false,

@@ -369,8 +369,9 @@ impl<'a> Replay<'a> {
                     }) => {}
                 Some(_) => self.has_survived(resource),
                 None if is_stopped && !is_wanted => {
+                    let last_ms = self.done.cases[self.open[resource].0].last_ms();
                     self.end_outage(resource, OutageState::Stopped, None);
-                    enter(&mut self.done.resources, resource, facts.now_ms, Presence::Stopped, &[from]);
+                    enter(&mut self.done.resources, resource, last_ms, Presence::Stopped, &[from]);
                 }
                 None if is_running && (state == OutageState::Down || host != Some(from)) => {
                     self.outage(resource).into_iter().for_each(|outage| outage.to = host);

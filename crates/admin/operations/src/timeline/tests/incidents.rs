@@ -383,3 +383,30 @@ fn a_failure_after_a_shutdown_of_the_whole_cluster_is_found() {
     assert_eq!(incident.summary.kind, IncidentKind::Host);
     assert_eq!(downtimes(&incident), [("web", OutageState::Restarted, Some(8))]);
 }
+
+#[test]
+fn an_event_keeps_its_time_if_a_host_has_logged_only_its_repetition() {
+    let mut world = World::new(3, &[]);
+    world.all(1, of_host(EventKind::Coordinator, "host1"));
+    world.log("23", 100, lost("host1"));
+    world.log("23", 100, of_host(EventKind::Coordinator, "host2"));
+    world.log("23", 101, fenced("host1"));
+    world.log("1", 104, Event { kind: EventKind::BusLost, ..Event::default() });
+    world.all(105, of_host(EventKind::Coordinator, "host2"));
+    world.rejoins("host1", "host2", 105);
+    assert_eq!(steps(&world.incident())[1], "100 host2 took over as coordinator");
+    let activity = world.timeline().activity(&[], &[]);
+    assert!(activity.iter().all(|entry| entry.incident.is_some()), "the boot adds no entry: {activity:#?}");
+}
+
+#[test]
+fn a_failed_vm_that_was_deleted_is_not_down_for_ever() {
+    let mut world = World::new(3, &[]);
+    world.all(100, failed("start", "gone", "host1", 1));
+    let timeline = world.timeline();
+    assert_eq!(timeline.incidents[0].summary.ended_ms, Some(at(100)));
+    assert_eq!(
+        timeline.resources["gone"].last().map(|last| (last.from_ms, last.state)),
+        Some((at(100), Presence::Stopped))
+    );
+}
