@@ -1,133 +1,84 @@
-/** The past as lanes and stories. */
-import type { Happening, PlanStep } from './types';
+/** The layout of the timeline and of a plan's graph. */
+import type { PlanStep, Schemas } from './types';
 
-export interface Stretch {
+export type Lane = Schemas['TimelineLane'];
+export type Presence = Schemas['Presence'];
+
+export interface Bar {
   from: number;
   to: number;
-  /** `unknown`: a lost host that is not fenced yet, and what may still run on it. */
-  state: 'runs' | 'off' | 'down' | 'unknown';
-  /** The resource's host, or the reason why it has none. */
-  word: string;
+  state: Presence;
+  /** A word or two for the bar itself. */
+  label: string;
+  /** The same as a phrase. */
+  text: string;
 }
 
-export interface Lane {
-  name: string;
-  isHost: boolean;
-  stretches: Stretch[];
+const OF_HOST: Record<Presence, string> = { running: 'online', stopped: 'left', down: 'fenced', unknown: 'lost' };
+
+/** Returns the bars of a lane between two times. */
+export function bars({ is_host: isHost, stretches }: Lane, from: number, to: number): Bar[] {
+  return stretches.flatMap(({ from_ms: begin, state, hosts }, at) => {
+    const [end, where] = [stretches[at + 1]?.from_ms ?? to, hosts.join(', ')];
+    const label = isHost ? OF_HOST[state] : state === 'running' ? where : state;
+    const phrases = { running: `running on ${where}`, unknown: `may still be running on ${where}` };
+    const text = !isHost && (state === 'running' || state === 'unknown') ? phrases[state] : label;
+    return end < from || begin > to ? [] : [{ from: Math.max(from, begin), to: Math.min(to, end), state, label, text }];
+  });
 }
 
-const OF_HOSTS: Partial<Record<string, [Stretch['state'], string]>> = {
-  'host-lost': ['unknown', 'lost'],
-  'fence-result': ['off', 'fenced'],
-  left: ['off', 'left'],
-  joined: ['runs', ''],
-};
+export const isFailure = ({ state }: Bar) => state === 'down' || state === 'unknown';
 
-/** Returns the placement over time, for the hosts and resources with events between two times. */
-export function lanes(events: readonly Happening[], from: number, to: number): Lane[] {
-  const all = new Map<string, Lane>();
-  const places = new Map<string, string[]>();
-  /** For each resource, the lost hosts on which it may still run. */
-  const unfenced = new Map<string, string[]>();
-  const enter = (name: string, isHost: boolean, at: number, state: Stretch['state'], word: string) => {
-    const lane = all.get(`${isHost}${name}`) ?? { name, isHost, stretches: [] };
-    const last = lane.stretches.at(-1);
-    if (last?.state === state && last.word === word) return;
-    if (last) last.to = at;
-    lane.stretches.push({ from: at, to: Infinity, state, word });
-    all.set(`${isHost}${name}`, lane);
-  };
-  const place = (name: string, at: number, hosts: string[], state: Stretch['state'], word: string) => {
-    places.set(name, hosts);
-    enter(name, false, at, hosts.length ? 'runs' : state, hosts.join(', ') || word);
-  };
-  // A resource that first appears with a start after the loss of a host ran on that host before the log began.
-  const losses = new Map(events.filter(({ kind }) => kind === 'host-lost').map((one) => [one.number, one.about_host]));
-  const firsts = new Map(
-    events
-      .filter(({ kind }) => kind === 'result')
-      .reverse()
-      .map((one) => [one.resource, one]),
-  );
-  for (const { resource, operation, story } of firsts.values()) {
-    const lost = losses.get(story);
-    if (resource && lost && operation === 'start') place(resource, -Infinity, [lost], 'runs', '');
-  }
-  for (const { kind, about_host: host, resource, operation, has_failed: hasFailed, wall_ms: at } of events) {
-    if (!host) continue;
-    const ofHost = hasFailed ? undefined : OF_HOSTS[kind];
-    if (ofHost && !all.has(`true${host}`) && kind !== 'joined') enter(host, true, -Infinity, 'runs', '');
-    if (ofHost) enter(host, true, at, ...ofHost);
-    const without = (name: string) => (places.get(name) ?? []).filter((one) => one !== host);
-    if (kind === 'host-lost' || ofHost?.[1] === 'fenced') {
-      for (const [name, hosts] of places) {
-        const before = unfenced.get(name) ?? [];
-        if (!hosts.includes(host) && !before.includes(host)) continue;
-        const left = [...before.filter((one) => one !== host), ...(kind === 'host-lost' ? [host] : [])];
-        unfenced.set(name, left);
-        if (left.length) place(name, at, without(name), 'unknown', `may still run on ${left.join(', ')}`);
-        else place(name, at, without(name), 'down', `lost with ${host}`);
-      }
-    }
-    if (kind !== 'result' || !resource) continue;
-    // A resource that stops or leaves without a logged start was running there.
-    if (!places.has(resource) && operation !== 'start' && operation !== 'migrate_from')
-      place(resource, -Infinity, [host], 'runs', '');
-    // Without fencing, a resource is recovered although its host is never proven off.
-    if (operation === 'start' && all.get(`false${resource}`)?.stretches.at(-1)?.state === 'unknown')
-      unfenced.delete(resource);
-    const isDown = all.get(`false${resource}`)?.stretches.at(-1)?.state === 'down';
-    if (hasFailed && operation !== 'migrate_to') place(resource, at, without(resource), 'down', `failed on ${host}`);
-    else if (operation === 'start') place(resource, at, [...without(resource), host].sort(), 'runs', '');
-    else if (operation === 'migrate_from') place(resource, at, [host], 'runs', '');
-    else if (operation === 'stop' && !isDown) place(resource, at, without(resource), 'off', 'stopped');
-  }
-  const changed = [...all.values()].filter((lane) => lane.stretches.some((one) => one.from >= from && one.from <= to));
-  const cut = (one: Stretch) => ({ ...one, from: Math.max(from, one.from), to: Math.min(to, one.to) });
-  return changed
-    .map((lane) => ({ ...lane, stretches: lane.stretches.filter((one) => one.to >= from && one.from <= to).map(cut) }))
-    .sort((one, other) => Number(other.isHost) - Number(one.isHost) || one.name.localeCompare(other.name));
+/** A longer time without events is compressed, unless something is down or unknown. */
+const IDLE_MS = 20_000;
+/** The largest share of the width for one compressed period, and for all together. */
+const [FOLD_SHARE, FOLDS_SHARE] = [0.1, 0.6];
+/** The least width of a busy period, as a share of the longest, so that a short one can be seen beside a long outage. */
+const BUSY_SHARE = 0.05;
+
+export interface Scale {
+  /** The position of a time, from 0 to 100. */
+  at: (ms: number) => number;
+  /** The compressed periods. */
+  folds: [number, number][];
 }
 
-/** Longer time without an event is folded. */
-const QUIET_MS = 20_000;
-
-/** Maps times to positions from 0 to 100. Busy time is to scale, and each quiet stretch has the same small width. */
-export function scale(times: readonly number[]): { at: (ms: number) => number; folds: [number, number][] } {
+/** Maps times to positions. Each busy period is to scale, and all idle periods have the same small width. */
+export function scale(times: readonly number[], outages: readonly { from: number; to: number }[]): Scale {
   const sorted = [...new Set(times)].sort((one, other) => one - other);
-  const gaps = sorted.slice(1).map((end, at): [number, number] => [sorted[at] ?? end, end]);
-  const folds = gaps.filter(([from, to]) => to - from > QUIET_MS);
-  const busy = gaps.reduce((sum, [from, to]) => sum + (to - from > QUIET_MS ? 0 : to - from), 0);
-  const fold = Math.max(busy, 1) * Math.min(0.12, 0.8 / folds.length);
-  const saved = (ms: number) =>
-    folds.reduce(
-      (sum, [from, to]) => sum + (to - from - fold) * Math.min(1, Math.max(0, (ms - from) / (to - from))),
-      0,
-    );
-  return { folds, at: (ms) => (100 * (ms - (sorted[0] ?? 0) - saved(ms))) / (busy + fold * folds.length || 1) };
-}
-
-export interface Story {
-  first: Happening;
-  chain: Happening[];
-  plans: Happening[];
-}
-
-/** Kinds that are worth a story although nothing follows from them. */
-const ALONE = ['change', 'host-lost', 'left', 'alarm', 'site', 'fence-start', 'disk-failed'];
-
-/** Each first cause with what followed from it, the newest first. */
-export function stories(events: readonly Happening[]): Story[] {
-  const all = new Map<number, Story>();
-  for (const event of events) {
-    const story = all.get(event.story) ?? { first: event, chain: [], plans: [] };
-    if (event.kind === 'plan') story.plans.push(event);
-    else if (story.first !== event) story.chain.push(event);
-    all.set(event.story, story);
+  const pieces: { from: number; to: number; isFold: boolean }[] = [];
+  for (const [at, to] of sorted.slice(1).entries()) {
+    const from = sorted[at] ?? to;
+    const isFold = to - from > IDLE_MS && !outages.some((one) => one.from < to && one.to > from);
+    const last = pieces.at(-1);
+    if (last && !last.isFold && !isFold) last.to = to;
+    else pieces.push({ from, to, isFold });
   }
-  return [...all.values()]
-    .filter(({ first, chain }) => chain.length || first.has_failed || ALONE.includes(first.kind))
-    .reverse();
+  const folds = pieces.filter(({ isFold }) => isFold);
+  const lengths = pieces.map(({ from, to, isFold }) => (isFold ? 0 : to - from));
+  const least = Math.max(...lengths) * BUSY_SHARE;
+  const weights = lengths.map((length) => length && Math.max(length, least));
+  const busy = weights.reduce((sum, weight) => sum + weight, 0);
+  const fold = 100 * (busy ? Math.min(FOLD_SHARE, FOLDS_SHARE / folds.length) : 1 / folds.length);
+  const rest = 100 - (folds.length && fold * folds.length);
+  const widths = pieces.map(({ isFold }, at) => (isFold ? fold : (rest * (weights[at] ?? 0)) / busy));
+  const passed = (ms: number, { from, to }: (typeof pieces)[number]) =>
+    Math.min(1, Math.max(0, (ms - from) / (to - from)));
+  return {
+    folds: folds.map(({ from, to }) => [from, to]),
+    at: (ms) => pieces.reduce((sum, piece, at) => sum + (widths[at] ?? 0) * passed(ms, piece), 0),
+  };
+}
+
+/** Chooses the times for labels that are `apart` wide. Earlier candidates take precedence. */
+export function ticks(candidates: readonly number[], at: Scale['at'], apart: number): number[] {
+  const chosen: number[] = [];
+  // The last label lies left of its tick.
+  const left = (ms: number) => (at(ms) > 100 - apart ? at(ms) - apart : at(ms));
+  for (const ms of candidates) {
+    if (chosen.every((other) => Math.abs(left(other) - left(ms)) >= apart)) chosen.push(ms);
+  }
+  return chosen.sort((one, other) => one - other);
 }
 
 /** The steps of a plan in rows: each is below all that it waits for. Edges that others imply are left out. */
