@@ -1,4 +1,4 @@
-/** Machines that are about to be moved: the answer of each host, before anything is decided. */
+/** The VMs that are about to be migrated, with the answer of each host. */
 import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
 import { isLarge } from './model/board';
@@ -38,7 +38,7 @@ class Moving {
   /** Lifetime of the constraint for VMs that would not stay by themselves. */
   until = $state('8h');
   error = $state<string | null>(null);
-  /** The previous request. */
+  /** The address to return to. */
   back = $state('/');
   #asked = 0;
   /** The move for which a question is under way. */
@@ -48,7 +48,7 @@ class Moving {
   isBrief = $derived(!!cluster.view && isLarge(cluster.view));
 
   /** A short name for the VMs being moved. */
-  name = $derived(this.names.length > 1 ? `${this.names.length} machines` : (this.names[0] ?? null));
+  name = $derived(this.names.length > 1 ? `${this.names.length} VMs` : (this.names[0] ?? null));
 
   /** The possible destinations, in the order of the hosts. */
   possible = $derived(

@@ -1,4 +1,4 @@
-/** The selected VMs, in every form of the board. */
+/** The selected VMs, in every form of the Overview. */
 import { SvelteSet } from 'svelte/reactivity';
 
 import { between } from './model/list';

@@ -40,6 +40,12 @@ function painted(selector) {
   });
 }
 
+/** Runs in the page: opens another page of the console, as a link does. */
+function visit(address) {
+  history.pushState(null, '', address);
+  dispatchEvent(new PopStateEvent('popstate'));
+}
+
 /** Opens what a page keeps open: its script is loaded, and its event stream is read. */
 async function listen(user, signal) {
   const body = JSON.stringify({ user, password });
@@ -75,7 +81,8 @@ async function openPages(users) {
     );
   }
   const percent = ((serverCpuMs() - cpu) / (Date.now() - began)) * 100;
-  const memory = `${serverMb('VmRSS')} MB resident, ${serverMb('RssAnon')} MB of it heap and stacks`;
+  // The pages of the program's file are shared with all of Hafen's processes, and depend on the build and the kernel.
+  const memory = `${serverMb('RssAnon')} MB of its own (heap and stacks), and ${serverMb('RssFile')} MB of shared program code`;
   report(
     `${PAGES} pages of ${users.length} user(s), an event every 5 s`,
     `${percent.toFixed(1)} % of a core, ${memory}`,
@@ -83,7 +90,7 @@ async function openPages(users) {
   end.abort();
 }
 
-report('32 hosts, 1,000 machines', `${cpus().length} cores of ${cpus()[0].model}`);
+report('32 hosts, 1,000 VMs', `${cpus().length} cores of ${cpus()[0].model}`);
 
 test('listing the VMs (goal: 100 ms)', async () => {
   const body = JSON.stringify({ user: 'demo', password });
@@ -116,7 +123,7 @@ test('first page (goal: 2 s)', async () => {
     const clock = await cpuClock(page);
     const began = Date.now();
     await page.goto(`${url}/`, { waitUntil: 'commit' });
-    wall.push((await page.evaluate(painted, '[data-name=vm0999]')) - began);
+    wall.push((await page.evaluate(painted, '.cells [data-name=vm0999]')) - began);
     cpu.push(await clock());
     await page.context().close();
   }
@@ -133,7 +140,7 @@ test('events (goal: 200 ms)', async () => {
     const [pageCpu, serverCpu, began] = [await clock(), serverCpuMs(), Date.now()];
     appendFileSync(TRIGGER, '.');
     const state = statSync(TRIGGER).size % 2 ? '.hot' : ':not(.hot)';
-    wall.push((await page.evaluate(painted, `[data-name=vm0500]${state}`)) - began);
+    wall.push((await page.evaluate(painted, `.cells [data-name=vm0500]${state}`)) - began);
     inPage.push((await clock()) - pageCpu);
     inServer.push(serverCpuMs() - serverCpu);
   }
@@ -144,21 +151,48 @@ test('events (goal: 200 ms)', async () => {
   await page.context().close();
 });
 
+test('charts (goal: 300 ms)', async () => {
+  const page = await open();
+  await logIn(page);
+  await page.locator('.load-chart canvas').first().waitFor();
+  const drawn = async (address) => {
+    const began = Date.now();
+    await page.evaluate(visit, address);
+    return (await page.evaluate(painted, '.load-chart canvas')) - began;
+  };
+  for (const [what, address] of [
+    ['a VM', '/vm/vm0500'],
+    ['a host', '/host/host2'],
+    ['the cluster', '/'],
+  ]) {
+    const wall = [];
+    for (let round = 0; round < 7; round += 1) {
+      await page.evaluate(visit, '/none');
+      await page.locator('.load-chart').first().waitFor({ state: 'detached' });
+      await sleep(500);
+      wall.push(await drawn(address));
+    }
+    report(`The page of ${what} with its charts`, spread(wall));
+  }
+  await page.context().close();
+});
+
 test('dragging (goal: 60 frames a second)', async () => {
   const page = await open();
   await logIn(page);
   const clock = await cpuClock(page);
-  await page.mouse.move(...(await middle(page.locator('[data-name=vm0000]'))));
+  await page.locator('.big').evaluate((tiles) => tiles.scrollIntoView());
+  await page.mouse.move(...(await middle(page.locator('.cells [data-name=vm0000]'))));
   await page.mouse.down();
   const [, y] = await middle(page.locator('[data-host=host9]'));
-  await page.mouse.move(40, y);
+  await page.mouse.move(280, y);
   await page.locator('.host.may').first().waitFor();
   const cpu = await clock();
   const frames = await page.evaluate(async (clientY) => {
     const times = [];
     for (let frame = 0; frame <= 300; frame += 1) {
       times.push(await new Promise(requestAnimationFrame));
-      dispatchEvent(new PointerEvent('pointermove', { clientX: 40 + ((frame * 8) % 1200), clientY }));
+      dispatchEvent(new PointerEvent('pointermove', { clientX: 280 + ((frame * 8) % 960), clientY }));
     }
     return times.slice(1).map((time, at) => time - times[at]);
   }, y);

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 
-import { columns, filtered, headline, isLarge, onNoHost } from './board';
+import { columns, filtered, headline, isLarge, onNoHost, rows, type Protection } from './board';
 import { isDown, machineState } from './marks';
+import { hostMemory } from './memory';
 import { bringUpToDate, isKnown, situation } from './view';
 import type { Host, Machine, View } from './types';
 
@@ -46,14 +47,18 @@ test('hosts keep their order, and what is lost stays where it was', () => {
   expect(first?.rows.map((row) => row.name)).toEqual(['mail', 'wiki']);
   expect(first?.freeMib).toBe(1024);
   expect(lost?.isLost).toBe(true);
-  expect(lost?.rows[0]?.shown).toEqual({ mark: 'wait', word: 'may still run, will start on host10', mayRun: true });
+  expect(lost?.rows[0]?.shown).toEqual({
+    mark: 'wait',
+    word: 'unknown; restarts on host10 after fencing',
+    mayRun: true,
+  });
   expect(last?.coming).toMatchObject([{ name: 'build', isPlanned: false }]);
 });
 
 test('a move that is not applied yet is shown at both hosts', () => {
   const found = columns(view({ wiki: machine(['host1']) }), [{ change: 'move', resource: 'wiki', host: 'host10' }]);
   expect(found[0]?.rows[0]?.planned).toBe('host10');
-  expect(found[2]?.coming).toMatchObject([{ name: 'wiki', isPlanned: true, why: 'not applied' }]);
+  expect(found[2]?.coming).toMatchObject([{ name: 'wiki', isPlanned: true, why: 'in the batch' }]);
 });
 
 test('what is on no host has a column of its own', () => {
@@ -61,17 +66,17 @@ test('what is on no host has a column of its own', () => {
     old: machine([], { condition: 'idle', state: 'stopped' }),
     gone: machine([], { condition: 'wrong' }),
   });
-  expect(onNoHost(all).map((row) => row.shown.word)).toEqual(['down, will not start', 'stopped']);
+  expect(onNoHost(all).map((row) => row.shown.word)).toEqual(['down; cannot start', 'stopped']);
 });
 
 test('a filter finds names, hosts and states', () => {
-  const rows = columns(
+  const all = columns(
     view({ web1: machine(['host1']), web2: machine(['host10']), db: machine(['host1']) }),
     [],
   ).flatMap((one) => one.rows);
-  expect([...filtered(rows, 'WEB host1')]).toEqual(['web1', 'web2']);
-  expect([...filtered(rows, 'host10')]).toEqual(['web2']);
-  expect(filtered(rows, '  ').size).toBe(0);
+  expect([...filtered(all, 'WEB host1')]).toEqual(['web1', 'web2']);
+  expect([...filtered(all, 'host10')]).toEqual(['web2']);
+  expect(filtered(all, '  ').size).toBe(0);
 });
 
 test('a change replaces only what differs', () => {
@@ -83,13 +88,13 @@ test('a change replaces only what differs', () => {
   expect(all.about.version).toBe('0.2.0');
 });
 
-test('many machines are shown as dots', () => {
+test('many VMs are shown as dots', () => {
   expect(isLarge(view({}))).toBe(false);
   const many = Object.fromEntries(Array.from({ length: 81 }, (_, at) => [`vm${at}`, machine(['host1'])]));
   expect(isLarge(view(many))).toBe(true);
 });
 
-test('nobody calls a machine down that they cannot see', () => {
+test('a VM that cannot be seen is not called down', () => {
   const shown = (more: Partial<Machine>) => machineState(machine(['host2'], more), new Set(['host2']));
   expect(isDown(shown({ condition: 'wrong', state: 'unknown' }))).toBe(false);
   expect(isDown(shown({ condition: 'wrong', state: 'failed' }))).toBe(true);
@@ -101,11 +106,11 @@ test('instances of a clone have its name', () => {
   expect(['wiki', 'host1', 'ping', 'ping:0', 'pong'].map(known)).toEqual([true, true, true, true, false]);
 });
 
-test('a machine that restarts keeps its place', () => {
+test('a VM that restarts keeps its place', () => {
   const all = view({ wiki: machine(['host1']) });
   const listed = () => [columns(all, [])[0]?.rows.map((row) => row.shown.word), onNoHost(all).length];
   bringUpToDate(all, { machines: { wiki: machine([], { condition: 'busy', state: 'restarting' }) } });
-  expect(listed()).toEqual([['restarts'], 0]);
+  expect(listed()).toEqual([['restarting'], 0]);
   const stopped = machine([], { condition: 'wrong', state: 'stopped' });
   bringUpToDate(all, { machines: { wiki: stopped }, about: { ...all.about, waiting_for: 'a plan' } });
   expect(listed()).toEqual([['down'], 0]);
@@ -119,21 +124,70 @@ test('a preview is out of date after a move, but not after new load figures', ()
   expect(situation(view({ wiki: machine(['host10']) }))).not.toBe(before);
 });
 
-test('the headline counts machines that are stopped on purpose', () => {
+test('the headline counts VMs that are stopped on purpose', () => {
   const old = machine([], { condition: 'idle' });
   expect(headline(view({ old }))).toBe('All VMs are stopped');
   const two = view({ old, wiki: machine(['host1']) });
-  two.about.headline = 'The VM runs';
-  two.about.partial_headline = '1 VM runs';
-  expect(headline(two)).toBe('1 VM runs, 1 is stopped');
+  two.about.headline = 'The VM is running';
+  two.about.partial_headline = '1 VM is running';
+  expect(headline(two)).toBe('1 VM is running, 1 is stopped');
 });
 
 test('the headline does not count a resource as down that may still run on a lost host', () => {
   const one = view({});
   const wrong = { kind: 'primitive', condition: 'wrong', agent: '', depth: 0, place: 0 } as const;
-  one.about.headline = 'The VM runs';
+  one.about.headline = 'The VM is running';
   one.resources = { ip: { ...wrong, state: 'Started', hosts: ['host2'] } };
-  expect(headline(one)).toBe('The VM runs');
+  expect(headline(one)).toBe('The VM is running');
   one.resources.web = { ...wrong, state: 'Stopped', hosts: [] };
-  expect(headline(one)).toBe('The VM runs; 1 other resource is down');
+  expect(headline(one)).toBe('The VM is running; 1 other resource is down');
+});
+
+test('a filter finds tags', () => {
+  const all = view({ web: machine(['host1'], { tags: ['prod', 'shop'] }), db: machine(['host1']) });
+  expect([...filtered(rows(all, []), 'shop')]).toEqual(['web']);
+});
+
+test('the VMs of a host that is assumed to fail are listed on their targets', () => {
+  const all = view({ web: machine(['host1']), db: machine(['host1']) });
+  const vms = [
+    { name: 'web', target: 'host10', seconds: 40, is_measured: true, reason: null },
+    { name: 'db', target: null, seconds: null, reason: 'a rule' },
+  ];
+  const protection = {
+    hosts: [
+      { host: 'host1', reserved_mib: 0, vms },
+      { host: 'host10', reserved_mib: 1024, vms: [] },
+    ],
+  } as Protection;
+  expect(columns(all, [], protection).flatMap((one) => one.coming)).toEqual([]);
+  const found = columns(all, [], protection, 'host1');
+  expect(found.map((one) => one.coming)).toEqual([
+    [],
+    [],
+    [{ name: 'web', mib: 1024, why: 'in about 40 s', isPlanned: false }],
+  ]);
+  expect(found[2]?.memory.reservedMib).toBe(1024);
+});
+
+test('memory has the same figures in a column and on the page of a host', () => {
+  const all = view({ web: machine(['host1']), db: machine(['host1', 'host10']) });
+  all.hosts['host1'] = { ...host(1), capacity_mib: 3072, available_mib: 1000 };
+  const expected = {
+    totalMib: 4096,
+    systemMib: 1024,
+    allocatedMib: 2048,
+    reservedMib: 0,
+    freeMib: 1024,
+    usedMib: 3096,
+  };
+  expect([columns(all, [])[0]?.memory, hostMemory(all, 'host1')]).toEqual([expected, expected]);
+});
+
+test('a host without quorum speaks only for itself', () => {
+  const all = view({ web: machine(['host2'], { state: 'unknown', condition: 'wrong' }) });
+  all.about.quorate = false;
+  expect(headline(all)).toBe('host1 has no quorum');
+  all.hosts['host10'] = host(10, 'unclean');
+  expect(headline(all)).toBe('host1 is isolated and has no quorum');
 });

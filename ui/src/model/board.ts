@@ -1,6 +1,8 @@
-/** The board: hosts as columns in a fixed order, with what they run and what will come. */
+/** The Overview's hosts: columns in a fixed order, with what they run and what will come. */
+import { failoverTime } from './host';
 import { hostState, machineState, type Shown } from './marks';
-import type { Host, Machine, Proposal, View } from './types';
+import { memoryOf, type HostMemory } from './memory';
+import type { Host, Machine, Proposal, Schemas, View } from './types';
 
 /** A VM in the column of its host. */
 export interface Row {
@@ -11,7 +13,7 @@ export interface Row {
   planned: string | null;
 }
 
-/** A VM that will come to a host, by the cluster's plan or by a pending change. */
+/** A VM that would come to a host: by the cluster's plan, by a change in the batch, or after an assumed failure. */
 export interface Coming {
   name: string;
   mib: number;
@@ -26,10 +28,8 @@ export interface Column {
   isLost: boolean;
   rows: Row[];
   coming: Coming[];
-  /** The host's memory, or that of the largest host if it reports none. */
-  totalMib: number;
-  /** The memory that its VMs have, and the memory that is left. */
-  givenMib: number;
+  memory: HostMemory;
+  /** The same as `memory.freeMib`. */
   freeMib: number | null;
 }
 
@@ -82,65 +82,84 @@ function kept(row: Row): Row {
   return row;
 }
 
-export function columns(view: View, tray: readonly Proposal[]): Column[] {
+export type Protection = Schemas['Protection'];
+
+/** Builds the columns. With `failing`, the VMs of that host are also listed on their targets. */
+export function columns(
+  view: View,
+  tray: readonly Proposal[],
+  protection: Protection | null = null,
+  failing: string | null = null,
+): Column[] {
   const lost = lostHosts(view);
   const found = new Map<string, Column>();
-  const largest = Math.max(0, ...Object.values(view.hosts).map((host) => host.memory_mib ?? 0));
   const hosts = Object.entries(view.hosts).sort(([, one], [, other]) => one.id - other.id);
   for (const [name, host] of hosts) {
     const isLost = lost.has(name);
-    const plain = { rows: [], coming: [], givenMib: 0, totalMib: host.memory_mib ?? largest, freeMib: null };
+    const plain = { rows: [], coming: [], memory: memoryOf(host, 0), freeMib: null };
     found.set(name, {
       name,
       host,
-      shown: isLost && !view.about.quorate ? { mark: 'unknown', word: 'not seen from here' } : hostState(host),
+      shown: isLost && !view.about.quorate ? { mark: 'unknown', word: 'unreachable' } : hostState(host),
       isLost,
       ...plain,
     });
   }
+  const allocated = new Map<string, number>();
   for (const row of rows(view, tray)) {
     const { name, machine } = row;
     const mib = machine.memory_mib ?? 0;
-    for (const host of listedOn(view, machine)) {
-      const column = found.get(host);
-      column?.rows.push(row);
-      if (column) column.givenMib += mib;
-    }
+    for (const host of listedOn(view, machine)) found.get(host)?.rows.push(row);
+    for (const host of machine.hosts) allocated.set(host, (allocated.get(host) ?? 0) + mib);
     if (machine.next_host && !machine.hosts.includes(machine.next_host)) {
-      const why = `starts once ${machine.hosts.join(', ') || 'that is possible'} is off`;
-      found.get(machine.next_host)?.coming.push({ name, mib, why, isPlanned: false });
+      found.get(machine.next_host)?.coming.push({ name, mib, why: 'after fencing', isPlanned: false });
     }
     if (row.planned && !machine.hosts.includes(row.planned)) {
-      found.get(row.planned)?.coming.push({ name, mib, why: 'not applied', isPlanned: true });
+      found.get(row.planned)?.coming.push({ name, mib, why: 'in the batch', isPlanned: true });
     }
   }
+  const forecasts = new Map(protection?.hosts.map((one) => [one.host, one]));
+  for (const fate of forecasts.get(failing ?? '')?.vms ?? []) {
+    const { name, target } = fate;
+    const coming = found.get(target ?? '')?.coming;
+    const why = failoverTime(fate) || `from ${failing}`;
+    const mib = view.machines[name]?.memory_mib ?? 0;
+    if (!coming?.some((one) => one.name === name)) coming?.push({ name, mib, why, isPlanned: false });
+  }
   for (const column of found.values()) {
+    const reservedMib = column.isLost ? 0 : forecasts.get(column.name)?.reserved_mib;
     column.rows.sort(order);
-    column.freeMib = column.host.memory_mib == null ? null : column.host.memory_mib - column.givenMib;
+    column.memory = memoryOf(column.host, allocated.get(column.name) ?? 0, reservedMib);
+    column.freeMib = column.memory.freeMib;
   }
   return [...found.values()];
 }
 
-/** Machines that are on no host: stopped on purpose, or never started. */
+/** The VMs that are on no host: stopped on purpose, or never started. */
 export function onNoHost(view: View): Row[] {
   return rows(view, [])
     .filter(({ machine }) => listedOn(view, machine).length === 0)
     .sort(order);
 }
 
-/** The headline of the board. The server's counts only the VMs that are meant to run. */
+/** The Overview's headline. The server's counts only the VMs that are meant to run. */
 export function headline(view: View): string {
   const { about, machines, resources } = view;
   const lost = lostHosts(view);
+  if (!about.quorate) {
+    const others = Object.keys(view.hosts).filter((name) => name !== about.host);
+    const isAlone = others.length > 0 && others.every((name) => lost.has(name));
+    return `${about.host} ${isAlone ? 'is isolated and has' : 'has'} no quorum`;
+  }
   const stopped = Object.values(machines).filter(({ condition }) => condition === 'idle').length;
   // A resource on a lost host may still run until that host is fenced.
   const down = Object.values(resources).filter(
     ({ kind, condition, hosts }) =>
       kind === 'primitive' && condition === 'wrong' && !hosts.some((one) => lost.has(one)),
   ).length;
-  const others = down && about.quorate ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
-  if (!about.headline) return (stopped ? 'All VMs are stopped' : 'There are no virtual machines yet') + others;
-  if (!stopped || !about.quorate) return about.headline + others;
+  const others = down ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
+  if (!about.headline) return (stopped ? 'All VMs are stopped' : 'No VMs yet') + others;
+  if (!stopped) return about.headline + others;
   return `${about.partial_headline ?? about.headline}, ${stopped} ${stopped === 1 ? 'is' : 'are'} stopped${others}`;
 }
 
@@ -149,10 +168,11 @@ export function isLarge(view: View): boolean {
   return Object.keys(view.hosts).length > 6 || Object.keys(view.machines).length > 80;
 }
 
-/** Names that a filter finds: each word must occur in the name, the host or the state. */
+/** Names that a filter finds: each word must occur in the name, the host, the state or a tag. */
 export function filtered(rows: readonly Row[], text: string): Set<string> {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
   if (words.length === 0) return new Set();
-  const searchText = (row: Row) => [row.name, ...row.machine.hosts, row.shown.word || 'runs'].join(' ').toLowerCase();
+  const searchText = (row: Row) =>
+    [row.name, ...row.machine.hosts, row.shown.word || 'running', ...(row.machine.tags ?? [])].join(' ').toLowerCase();
   return new Set(rows.filter((row) => words.every((word) => searchText(row).includes(word))).map((row) => row.name));
 }

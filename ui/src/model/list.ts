@@ -2,7 +2,7 @@
 import { byName, type Row } from './board';
 import type { Mark } from './marks';
 
-export const SORTS = ['name', 'state', 'host', 'since', 'memory', 'cpu'] as const;
+export const SORTS = ['name', 'state', 'host', 'tags', 'since', 'memory', 'cpu'] as const;
 export type Sort = (typeof SORTS)[number];
 
 /** The column and direction by which a table is sorted. */
@@ -32,6 +32,7 @@ const VALUES: Record<Sort, (row: Row) => Value> = {
   name: (row) => row.name,
   state: (row) => STATES.indexOf(row.shown.mark),
   host: (row) => row.machine.hosts.join(', ') || null,
+  tags: (row) => row.machine.tags?.join() || null,
   since: (row) => row.machine.since_ms,
   memory: (row) => row.machine.memory_mib,
   cpu: (row) => row.machine.cpu_percent,

@@ -1,151 +1,172 @@
 <script lang="ts">
   import { api } from '../api';
-  import { asked } from '../asked.svelte';
+  import { asked, type Asked } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
-  import { clock, duration, memory } from '../model/format';
-  import { toFence } from '../model/route';
+  import { columns } from '../model/board';
+  import { capacitySentence } from '../model/checks';
+  import { clock } from '../model/format';
+  import { problemCount } from '../model/problems';
+  import { toFence, toHost } from '../model/route';
+  import type { Tone } from '../model/tone';
   import type { View } from '../model/types';
-  import Coded from '../parts/Coded.svelte';
+  import Card from '../parts/Card.svelte';
   import DeviceTest from '../parts/DeviceTest.svelte';
   import Findings from '../parts/Findings.svelte';
-  import Fix from '../parts/Fix.svelte';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
+  import MemoryBar from '../parts/MemoryBar.svelte';
+  import Meter from '../parts/Meter.svelte';
+  import Page from '../parts/Page.svelte';
+  import Problems from '../parts/Problems.svelte';
+  import RecoveryTimes from '../parts/RecoveryTimes.svelte';
+  import State from '../parts/State.svelte';
   import Waiting from '../parts/Waiting.svelte';
+  import { protection } from '../protection.svelte';
 
   let { view }: { view: View } = $props();
+  const EXCUSES: Record<string, string> = {
+    permission: 'Only an administrator can run this check.',
+    'not-available': 'The checks of the host are not available in this lab.',
+  };
   let round = $state(0);
   const basis = () => [round, view.about.version, Object.values(view.hosts).map(({ state }) => state)];
   const findings = asked(basis, api.findings);
   const capacity = asked(basis, api.capacity);
   const recovery = asked(basis, api.recovery);
   const parts = [findings, capacity, recovery];
+  $effect(() => protection.watch(view));
 
   const all = $derived([...(findings.value ?? []), ...(capacity.value?.findings ?? [])]);
-  const count = (level: string) => all.filter((one) => one.level === level).length;
-  const longest = $derived(Math.max(0, ...(recovery.value ?? []).map((one) => one.expected_ms)));
-  const head = $derived.by(() => {
-    const some = (number: number, noun: string) => `${number} ${noun}${number > 1 ? 's' : ''}`;
-    if (count('error')) return `${some(count('error'), 'error')}: the cluster does not work as it should`;
-    if (count('warning')) return `${some(count('warning'), 'warning')}: it may not survive every failure`;
-    if (parts.some((one) => one.isWaiting)) return 'Would we survive the next failure?';
-    return parts.some((one) => one.error)
-      ? 'Not everything could be checked'
-      : `No errors and no warnings${count('advice') ? ', but some advice' : ''}`;
+  const open = $derived(all.filter(({ level }) => level !== 'ok'));
+  const passed = $derived(all.filter(({ level }) => level === 'ok'));
+  const hosts = $derived(columns(view, [], protection.value).filter((column) => !column.isLost));
+  const hasOutage = $derived(problemCount(view).tone === 'bad');
+  const result: { tone: Tone; text: string } = $derived.by(() => {
+    const some = (level: string) => {
+      const count = all.filter((one) => one.level === level).length;
+      return count ? `${count} ${level}${count > 1 ? 's' : ''}` : '';
+    };
+    const text = [some('error'), some('warning')].filter(Boolean).join(', ');
+    if (text) return { tone: some('error') ? 'bad' : 'warning', text };
+    if (parts.some((one) => one.isWaiting)) return { tone: 'busy', text: 'Checking…' };
+    if (parts.some((one) => one.error)) return { tone: 'neutral', text: 'Partly checked' };
+    return hasOutage ? { tone: 'bad', text: 'Open problems' } : { tone: 'good', text: 'No errors or warnings' };
   });
 </script>
 
-<div class="answer-head bare">
-  <h1>{head}</h1>
-  <div class="actions">
-    <button disabled={parts.some((one) => one.isWaiting)} onclick={() => (round += 1)}>
-      <Icon name="sync" />Check again
-    </button>
-  </div>
-</div>
-<div class="split even">
-  <div>
-    <section>
-      <div class="head">
-        <h2>Findings</h2>
-        <span>as hafen check on {view.about.host}</span>
-      </div>
-      <Waiting on={findings} />
-      <Findings findings={all.filter(({ level }) => level !== 'ok')} />
-      {#if count('ok')}
-        <details>
-          <summary>{count('ok')} checks passed</summary>
-          <Findings findings={all.filter(({ level }) => level === 'ok')} />
-        </details>
-      {/if}
-    </section>
-    <section>
-      <div class="head">
-        <h2>Capacity</h2>
-        <span>given to machines, of what a host has</span>
-      </div>
-      <Waiting on={capacity} />
+{#snippet progress(on: Asked<unknown>, what: string)}
+  {const excuse = $derived(on.error && EXCUSES[on.refusal?.kind ?? ''])}
+  {#if excuse}<p class="soft">{excuse}</p>{:else}<Waiting {on} {what} />{/if}
+{/snippet}
+{#snippet status()}<State {...result} />{/snippet}
+{#snippet facts()}<p>Readiness for the next failure, checked from {view.about.host}</p>{/snippet}
+{#snippet actions()}
+  <button disabled={parts.some((one) => one.isWaiting)} onclick={() => (round += 1)}>
+    <Icon name="sync" />Check again
+  </button>
+{/snippet}
+
+<Page title="Checks" state={status} {facts} {actions}>
+  {#if hasOutage}<Problems {view} />{/if}
+  <Card title="Findings">
+    {@render progress(findings, 'findings')}
+    {#if open.length}<Findings findings={open} />{:else if findings.value}<p class="soft">No findings</p>{/if}
+    {#if passed.length}
+      <details>
+        <summary>{passed.length} checks passed</summary>
+        <Findings findings={passed} />
+      </details>
+    {/if}
+  </Card>
+  <div class="cards">
+    <Card title="Capacity">
+      {@render progress(capacity, 'capacity')}
       {#if capacity.value}
-        {const { hosts_lost: lost, hosts, findings: lacks } = $derived(capacity.value)}
-        <p>
-          {lacks.length ? 'Not everything is sure of' : 'All machines have'} a place after the loss of any {lost === 1
-            ? 'one host'
-            : `${lost} hosts`}.
+        <p class="verdict-line">
+          <Mark mark={capacity.value.findings.length ? 'look' : 'yes'} />{capacitySentence(capacity.value)}
         </p>
-        <ul class="rows signs">
-          {#each hosts as one (one.host)}
-            <li>
-              <b>{one.host}</b><span>
-                {memory(one.memory_mib)} of {memory(one.total_memory_mib) || 'unknown memory'}, {one.cpus} of {one.total_cpus ??
-                  'unknown'} CPUs
-              </span>
-            </li>
-          {/each}
-        </ul>
       {/if}
-    </section>
+      <ul class="capacity">
+        {#each hosts as { name, memory } (name)}
+          {const load = $derived(capacity.value?.hosts.find((one) => one.host === name))}
+          <li>
+            <a href={toHost(name)}>{name}</a>
+            <MemoryBar {memory} hasLegend />
+            {#if load}
+              <Meter
+                label="vCPUs"
+                used={load.cpus}
+                total={load.total_cpus}
+                text="{load.cpus} of {load.total_cpus ?? 'unknown'}"
+              />
+            {/if}
+          </li>
+        {/each}
+      </ul>
+    </Card>
+    <Card title="Estimated recovery time">
+      {@render progress(recovery, 'recovery times')}
+      {#if recovery.value}<RecoveryTimes recoveries={recovery.value} />{/if}
+    </Card>
   </div>
-  <div>
-    <section>
-      <div class="head">
-        <h2>Time until all runs again</h2>
-        <span>after the loss of a host</span>
-      </div>
-      <Waiting on={recovery} />
-      {#each recovery.value ?? [] as one (one.host)}
-        <details class="budget">
-          <summary>
-            <b>{one.host}</b>
-            <span>
-              {one.last
-                ? `${duration(one.expected_ms / 1000)}, at worst ${duration(one.worst_ms / 1000)}; ${one.last} is last`
-                : one.ends_quorum
-                  ? 'its loss would end quorum: nothing would start again'
-                  : 'has nothing that would start elsewhere'}
-            </span>
-            <span class="parts" aria-hidden="true">
-              {#each one.parts as part, at (at)}<i
-                  class={[{ seen: part.is_seen }]}
-                  style:width="{(100 * part.duration_ms) / longest}%"
-                ></i>{/each}
-            </span>
-          </summary>
-          <ul class="rows log">
-            {#each one.parts as part, at (at)}
-              <li>
-                <span>{(part.duration_ms / 1000).toFixed(1)} s</span><span>
-                  {part.what} ({part.is_seen ? 'measured' : 'allowed'})
-                </span>
-              </li>
-            {/each}
-          </ul>
-          {#if one.advice}<p class="step"><Coded text={one.advice} /> <Fix remedy={one.remedy} /></p>{/if}
-          {#each one.gaps as gap, at (at)}<p class="step soft">Not counted: {gap}.</p>{/each}
-        </details>
-      {/each}
-    </section>
-    <section>
-      <div class="head">
-        <h2>Fence drills</h2>
-        <span>the last fencing of each host</span>
-      </div>
-      <ul class="rows findings">
+  <div class="cards">
+    <Card title="Last fencing of each host">
+      {#if !recovery.value}<p class="soft">{recovery.error ? 'Unknown' : 'Loading…'}</p>{/if}
+      <ul class="findings">
         {#each recovery.value ?? [] as { host, fenced } (host)}
           <li>
             <Mark mark={fenced ? (fenced.succeeded ? 'yes' : 'bad') : 'unknown'} />
-            <div>
-              <b>{host}</b>
-              <p>
-                {fenced
-                  ? `${clock(fenced.began_ms, cluster.now)}: ${cluster.timed(fenced.text)}`
-                  : 'No fencing is on record.'}
-              </p>
-            </div>
+            <b>{host}</b>
+            <span class="soft" title={fenced ? cluster.timed(fenced.text) : undefined}>
+              {fenced
+                ? `${clock(fenced.began_ms, cluster.now)}: ${fenced.succeeded ? 'succeeded' : 'failed'}`
+                : 'No fencing on record'}
+            </span>
             <a class="button" href={toFence(host, true)} aria-label="Drill {host}">Drill…</a>
           </li>
         {/each}
       </ul>
-    </section>
+    </Card>
     <DeviceTest />
   </div>
-</div>
+</Page>
+
+<style>
+  summary {
+    width: fit-content;
+    padding: var(--s2) 0 0;
+    border: 0;
+    color: var(--ink-2);
+  }
+  .verdict-line {
+    display: flex;
+    align-items: center;
+    gap: var(--s2);
+    font-weight: 600;
+  }
+  .capacity li {
+    display: grid;
+    grid-template-columns: 64px minmax(0, 1fr) 110px;
+    align-items: start;
+    gap: var(--s2) var(--s4);
+    padding-top: var(--s3);
+  }
+  .capacity a {
+    font-weight: 600;
+    overflow-wrap: anywhere;
+  }
+  .findings li {
+    display: flex;
+    align-items: center;
+    gap: var(--s3);
+    padding: var(--s1) 0;
+  }
+  .findings span {
+    flex: 1;
+  }
+  @media (max-width: 700px) {
+    .capacity li {
+      grid-template-columns: minmax(0, 1fr);
+    }
+  }
+</style>

@@ -1,15 +1,19 @@
 <script lang="ts">
+  import { assumed } from '../assumed.svelte';
   import { cluster } from '../cluster.svelte';
-  import { filtered, type Column, type Row } from '../model/board';
-  import { memory } from '../model/format';
+  import { filtered, type Column, type Coming, type Row } from '../model/board';
   import { toHost, toResource, type Look } from '../model/route';
+  import { toneOfMark } from '../model/tone';
   import { moving } from '../moving.svelte';
   import { selection } from '../selection.svelte';
   import Filter from './Filter.svelte';
   import Mark from './Mark.svelte';
+  import MemoryBar from './MemoryBar.svelte';
+  import Meter from './Meter.svelte';
+  import State from './State.svelte';
   import Verdict from './Verdict.svelte';
 
-  /** The large form: where all is well there are no words. */
+  /** The hosts of a large cluster as tiles, with a dot for each VM. */
   let {
     columns,
     none,
@@ -36,9 +40,9 @@
   function answer(host: string): string {
     const found = moving.answers[host];
     if (!found) return '…';
-    if (found.place.runs_here) return 'Runs here';
-    if (!moving.possible.includes(host)) return 'No';
-    return found.shared?.stay.length ? `${found.shared.fit.length} of them` : 'Yes';
+    if (found.place.runs_here) return 'Current host';
+    if (!moving.possible.includes(host)) return 'Not eligible';
+    return found.shared?.stay.length ? `${found.shared.fit.length} eligible` : 'Eligible';
   }
 
   function kind(row: Row): string {
@@ -54,7 +58,7 @@
     (pointed = (event.target as Element).closest<HTMLElement>('[data-label]')?.dataset['label'] ?? '');
 </script>
 
-{#snippet cells(rows: Row[])}
+{#snippet cells(rows: Row[], coming: Coming[] = [])}
   <div class="cells" inert={!!moving.name && !moving.isDragged}>
     {#each rows as row (row.name)}
       {const place = $derived(row.machine.hosts.join(', ') || 'no host')}
@@ -64,58 +68,73 @@
         data-kind="machine"
         draggable="false"
         data-label="{row.name} on {place}{row.shown.word && `: ${row.shown.word}`}"
-        aria-label="{row.name}: {row.shown.word || 'runs'}"
+        aria-label="{row.name}: {row.shown.word || 'running'}"
         class={[kind(row), { found: hits.has(row.name), chosen: selection.names.has(row.name) }]}
       >
         {#if hasMark(row)}<Mark mark={row.shown.mark} />{/if}
       </a>
+    {/each}
+    {#each coming as one (`${one.name} ${one.isPlanned}`)}
+      <i class="coming" role="img" data-label="{one.name}: {one.why}" aria-label="{one.name}: {one.why}"></i>
     {/each}
   </div>
 {/snippet}
 
 <div class="filter-row">
   <Filter value={text} {change} />
-  <span class="key"><span class="cells"><i></i></span>runs</span>
+  <span class="key"><span class="cells"><i></i></span>Running</span>
   <span class="key"><span class="cells"><i class="hot"></i></span>CPU over {HOT_PERCENT} %</span>
-  <span class="key"><span class="cells"><i class="off"></i></span>stopped on purpose</span>
-  <span role="status">
+  <span class="key"><span class="cells"><i class="off"></i></span>Stopped</span>
+  <select aria-label="Simulate the failure of a host" bind:value={assumed.chosen}>
+    <option value={null}>What if a host fails?</option>
+    {#each columns.filter((column) => !column.isLost) as { name } (name)}<option value={name}>
+        What if {name} fails?
+      </option>{/each}
+  </select>
+  <span role="status" class="pointed">
     {#if !text.trim()}
       {pointed}
     {:else if hits.size > NAMED}
       {hits.size} found
     {:else}
-      {#each [...hits] as name (name)}<a href={toResource(name)}>{name}</a>&nbsp;{:else}Nothing has that in its name{/each}
+      {#each [...hits] as name (name)}<a href={toResource(name)}>{name}</a>&nbsp;{:else}No results{/each}
     {/if}
   </span>
 </div>
 <!-- svelte-ignore a11y_no_static_element_interactions -->
 <div class={['big', { filtering: text.trim(), choosing: moving.name }]} onpointerover={point} onfocusin={point}>
   {#each columns as column (column.name)}
-    {const total = $derived(Math.max(column.totalMib, column.givenMib))}
+    {const cpu = $derived(column.isLost ? null : column.host.cpu_percent)}
     <section
       class={[
         'host',
-        { lost: column.isLost, may: moving.possible.includes(column.name), over: moving.over === column.name },
+        {
+          lost: column.isLost,
+          may: moving.possible.includes(column.name),
+          over: moving.over === column.name,
+          failing: assumed.host === column.name,
+        },
       ]}
       data-host={column.name}
       aria-label={column.name}
     >
       <header data-name={column.name} data-kind="host">
-        <h2>
-          {#if column.isLost}<Mark mark="bad" label="lost" />{/if}<a href={toHost(column.name)}>{column.name}</a>
-        </h2>
-        <span class={['free', { red: column.isLost }]}>
-          {column.isLost
-            ? 'lost'
-            : column.shown.word === 'online'
-              ? `${memory(column.freeMib)} free`
-              : column.shown.word}
-        </span>
+        <h3><a href={toHost(column.name)}>{column.name}</a></h3>
+        {#if column.shown.mark === 'run'}
+          <Mark mark="run" label="online" />
+        {:else}
+          <State tone={toneOfMark(column.shown.mark)} text={column.shown.word} />
+        {/if}
       </header>
-      <div class="bar" role="img" aria-label="{memory(column.givenMib)} of {memory(total)} given out">
-        <i style:flex={column.givenMib}></i><b style:flex={Math.max(0, total - column.givenMib)}></b>
+      <div class="gauges">
+        <Meter label="CPU" used={cpu} total={100} text={cpu == null ? 'unknown' : `${cpu} %`} />
+        <MemoryBar
+          memory={column.memory}
+          incomingMib={column.coming.reduce((sum, one) => sum + one.mib, 0)}
+          isCompact
+        />
       </div>
-      {@render cells(column.rows)}
+      {@render cells(column.rows, column.coming)}
       {#if moving.name}
         {const word = $derived(answer(column.name))}
         <button
@@ -124,14 +143,16 @@
           aria-pressed={moving.over === column.name}
           onclick={() => moving.point(column.name)}
         >
-          {#if word === 'Yes' || word === 'No'}<Mark mark={word === 'Yes' ? 'yes' : 'no'} />{/if}{word}
+          {#if word === 'Eligible' || word === 'Not eligible'}<Mark
+              mark={word === 'Eligible' ? 'yes' : 'no'}
+            />{/if}{word}
         </button>
       {/if}
     </section>
   {/each}
   {#if none.length}
-    <section class="host" aria-label="On no host">
-      <header><h2>On no host</h2></header>
+    <section class="host" aria-label="Not on a host">
+      <header><h3>Not on a host</h3></header>
       {@render cells(none)}
     </section>
   {/if}
@@ -143,7 +164,7 @@
     aria-live="polite"
   >
     {#if chosen}
-      <h2>{moving.name} to {chosen.name}</h2>
+      <h3>{moving.name} to {chosen.name}</h3>
       <Verdict
         column={chosen}
         found={moving.answers[chosen.name]}

@@ -9,6 +9,6 @@
   type="search"
   {value}
   oninput={(event) => change({ filter: event.currentTarget.value })}
-  placeholder="Filter: name, host, state"
+  placeholder="Filter by name, host, state or tag"
   aria-label="Filter"
 />

@@ -7,5 +7,5 @@
   const item = $derived(buttonFor(remedy));
 </script>
 
-{#if item?.proposal}<button onclick={() => desk.choose(item)}>{item.label}</button>
+{#if item?.proposal}<button type="button" onclick={() => desk.choose(item)}>{item.label}</button>
 {:else if item && item.href !== location.pathname}<a class="button" href={item.href}>{item.label}</a>{/if}

@@ -1,96 +1,92 @@
 <script lang="ts">
   import { cluster } from '../cluster.svelte';
   import type { Column } from '../model/board';
-  import { age, memory } from '../model/format';
-  import { isDown } from '../model/marks';
+  import { memory } from '../model/format';
   import { besides } from '../model/resources';
-  import { toHost, toResource } from '../model/route';
+  import { toHost } from '../model/route';
+  import { toneOfMark } from '../model/tone';
   import { moving } from '../moving.svelte';
-  import { selection } from '../selection.svelte';
-  import Curve from './Curve.svelte';
+  import { protection } from '../protection.svelte';
+  import { assumed } from '../assumed.svelte';
   import Mark from './Mark.svelte';
+  import MemoryBar from './MemoryBar.svelte';
+  import Meter from './Meter.svelte';
   import More from './More.svelte';
+  import State from './State.svelte';
   import Verdict from './Verdict.svelte';
+  import VmRow from './VmRow.svelte';
 
   let { column, take }: { column: Column; take: (host: string) => void } = $props();
-  const found = $derived(moving.answers[column.name]);
+  const { name, host, rows, coming, shown, isLost } = $derived(column);
+  const found = $derived(moving.answers[name]);
   const machine = $derived(moving.name ? cluster.view?.machines[moving.name] : undefined);
-  const may = $derived(moving.possible.includes(column.name));
-  const { host, rows, coming } = $derived(column);
-  const total = $derived(Math.max(column.totalMib, column.givenMib));
-  const comingMib = $derived(coming.reduce((sum, one) => sum + one.mib, 0));
-  const rest = $derived(Math.max(0, total - column.givenMib - comingMib));
-  /** The memory that the VM being moved would take, or that it does not fit. */
-  const wanted = $derived(moving.name && found && !found.place.runs_here ? Math.min(moving.mib(column.name), rest) : 0);
-  const others = $derived(cluster.view && besides(cluster.view, column.name));
-  let lit = $state('');
+  const isFailing = $derived(assumed.host === name && !moving.name);
+  const fates = $derived(isFailing ? protection.value?.hosts.find((one) => one.host === name)?.vms : undefined);
+  const wantedMib = $derived(moving.name && found && !found.place.runs_here ? moving.mib(name) : 0);
+  const incomingMib = $derived(coming.reduce((sum, one) => sum + one.mib, wantedMib));
+  const others = $derived(cluster.view && besides(cluster.view, name));
+  const cpu = $derived(isLost ? null : host.cpu_percent);
+  let section: HTMLElement;
+
+  /** Dashed rows make the cards grow, which would move a button of a lower row away from the pointer. */
+  function preview(event: PointerEvent): void {
+    const first = section.parentElement?.querySelector<HTMLElement>('.host');
+    if (event.pointerType === 'mouse' && first?.offsetTop === section.offsetTop) assumed.pointed = name;
+  }
 </script>
 
 <section
-  class={['host', { lost: column.isLost, may, over: moving.over === column.name }]}
-  data-host={column.name}
-  aria-label={column.name}
-  onpointerover={(event) => (lit = (event.target as Element).closest<HTMLElement>('.vm')?.dataset['name'] ?? '')}
+  class={[
+    'host',
+    { lost: isLost, may: moving.possible.includes(name), over: moving.over === name, failing: isFailing },
+  ]}
+  data-host={name}
+  aria-label={name}
+  bind:this={section}
 >
-  <header data-name={column.name} data-kind="host">
-    <h2>
-      {#if column.isLost}<Mark mark="bad" label="lost" />{/if}
-      <a href={toHost(column.name)}>{column.name}</a>
-    </h2>
-    <span class={[{ red: column.isLost }]}>{column.shown.word}{host.coordinates ? ', DC' : ''}</span>
-    {#if !column.isLost}
-      <span class="free">
-        {host.cpu_percent == null ? '' : `CPU ${host.cpu_percent} %, `}{column.freeMib === null
-          ? ''
-          : `${memory(column.freeMib)} free`}
-      </span>
-    {/if}
-    <More name={column.name} />
+  <header data-name={name} data-kind="host">
+    <h3><a href={toHost(name)}>{name}</a></h3>
+    <State tone={toneOfMark(shown.mark)} text={shown.word} />
+    <small>{host.coordinates ? 'coordinator' : ''}</small>
+    <More {name} />
   </header>
-  <div class="bar" role="img" aria-label="{memory(column.givenMib)} of {memory(total)} given out">
-    {#each rows as row (row.name)}<i class={[{ lit: lit === row.name }]} style:flex={row.machine.memory_mib ?? 1}
-      ></i>{/each}
-    {#each coming as one (one.name)}<i class={one.isPlanned ? 'plan' : 'later'} style:flex={one.mib}></i>{/each}
-    {#if wanted}<i class={['ghost', { short: !may }]} style:flex={wanted}></i>{/if}
-    <b style:flex={rest - wanted}></b>
+  <div class="gauges">
+    <Meter label="CPU" used={cpu} total={100} text={cpu == null ? 'unknown' : `${cpu} %`} />
+    <MemoryBar memory={column.memory} {incomingMib} hasLegend />
   </div>
-  {#if moving.name}
-    <Verdict {column} {found} {machine} {take} />
-  {:else}
-    <ul>
-      {#each rows as row (row.name)}
-        {const { machine: one, shown } = $derived(row)}
-        <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
-        <li
-          class={['vm', { down: isDown(shown), chosen: selection.names.has(row.name) }]}
-          data-name={row.name}
-          data-kind="machine"
-          tabindex="0"
+  <div class="host-body">
+    {#if moving.name}<Verdict {column} {found} {machine} {take} />{/if}
+    <div class="host-vms" inert={!!moving.name}>
+      <div class="host-tools">
+        <button
+          class="quiet what-if"
+          aria-pressed={assumed.chosen === name}
+          disabled={isLost || !protection.value}
+          onclick={() => assumed.toggle(name)}
+          onpointerenter={preview}
+          onpointerleave={() => (assumed.pointed = null)}
         >
-          <Mark mark={row.planned ? 'plan' : shown.mark} label={shown.word || 'runs'} />
-          <a href={toResource(row.name)} draggable="false">{row.name}</a>
-          {#if row.planned}
-            <span class="plan">to {row.planned}, not applied</span>
-          {:else if shown.word}
-            <span class={[{ red: isDown(shown), blue: shown.mark === 'work' }]}>{shown.word}</span>
-          {:else}
-            <span class="up">{age(one.since_ms, cluster.now)}</span>
-            <Curve minutes={cluster.hour[row.name]} />
-            <span class="cpu">{one.cpu_percent == null ? '' : `${one.cpu_percent} %`}</span>
-          {/if}
-          <span class="mem">{memory(one.memory_mib)}</span>
-          <More name={row.name} />
-        </li>
-      {/each}
-      {#each coming as one (one.name)}
-        <li class="vm coming">
-          <Mark mark={one.isPlanned ? 'plan' : 'next'} label="will come" />
-          <span class="name">{one.name}</span>
-          <span class={[{ plan: one.isPlanned }]}>{one.why}</span>
-          <span class="mem">{memory(one.mib)}</span>
-        </li>
-      {/each}
-    </ul>
-    {#if others}<a class="besides" href={toHost(column.name)}>{others}</a>{/if}
-  {/if}
+          What if {name} fails?
+        </button>
+        {#if others}<a href={toHost(name)}>{others}</a>{/if}
+      </div>
+      <div class="vm-heads" aria-hidden="true">
+        <span class="name">VM</span><span class="up">Uptime</span><span class="cpu">CPU</span><span class="mem">
+          Memory
+        </span>
+      </div>
+      <ul aria-label="VMs on {name}">
+        {#each rows as row (row.name)}<VmRow {row} fate={fates?.find((one) => one.name === row.name)} />{/each}
+        {#each coming as one (`${one.name} ${one.isPlanned}`)}
+          <li class="vm coming">
+            <Mark mark={one.isPlanned ? 'plan' : 'next'} label="would start here" />
+            <span class="name">{one.name}</span>
+            <span class="word">{one.why}</span>
+            <span class="mem">{memory(one.mib)}</span>
+          </li>
+        {/each}
+        {#if rows.length + coming.length === 0}<li class="no-vms">No VMs</li>{/if}
+      </ul>
+    </div>
+  </div>
 </section>

@@ -20,7 +20,8 @@
     ['name', 'Name'],
     ['state', 'State'],
     ['host', 'Host'],
-    ['since', 'Since'],
+    ['tags', 'Tags'],
+    ['since', 'Uptime'],
     ['memory', 'Memory'],
     ['cpu', 'CPU'],
   ];
@@ -61,7 +62,7 @@
   /** Scroll to the top after sorting. */
   function sortBy(column: Sort): void {
     change({ sort: turned(by, column) });
-    if (above > 0) scrollBy(0, body.getBoundingClientRect().top - rowPx);
+    if (above > 0) scrollBy(0, body.getBoundingClientRect().top - 3 * rowPx);
   }
 
   function choose(name: string, isRange: boolean): void {
@@ -125,12 +126,12 @@
 
 <div class="filter-row">
   <Filter value={filter} {change} />
-  <span role="status">{hits ? `${found.length} of ${names.length} machines` : `${names.length} machines`}</span>
+  <span role="status">{hits ? `${found.length} of ${names.length} VMs` : `${names.length} VMs`}</span>
 </div>
 <table
   class="list"
   role="grid"
-  aria-label="Machines"
+  aria-label="VMs"
   aria-multiselectable="true"
   aria-rowcount={found.length + 1}
   onclick={onClick}
@@ -142,7 +143,7 @@
       <th class="all">
         <input
           type="checkbox"
-          aria-label="Select all that are listed"
+          aria-label="Select all listed VMs"
           checked={chosen > 0 && chosen === found.length}
           indeterminate={chosen > 0 && chosen < found.length}
           onchange={chooseAll}
@@ -175,7 +176,7 @@
           <td class="pick"><input type="checkbox" tabindex="-1" checked={isChosen} aria-label="Select {name}" /></td>
           <td class="of-name"><a href={toResource(name)} tabindex="-1" draggable="false">{name}</a></td>
           <td class={['of-state', { red: isDown(row.shown), blue: row.shown.mark === 'work' }]}>
-            <Mark mark={row.planned ? 'plan' : row.shown.mark} />{row.shown.word || 'runs'}
+            <Mark mark={row.planned ? 'plan' : row.shown.mark} />{row.shown.word || 'running'}
           </td>
           <td class="of-host">
             {#each row.machine.hosts as host, at (host)}{at ? ', ' : ''}<a
@@ -185,7 +186,14 @@
               >
                 {host}
               </a>{/each}
-            {#if row.planned}<span class="plan">to {row.planned}, not applied</span>{/if}
+            {#if row.planned}<span class="plan">to {row.planned}, in the batch</span>{/if}
+          </td>
+          <td class="of-tags">
+            {#each row.machine.tags ?? [] as tag (tag)}
+              <button class="vm-tag" tabindex="-1" aria-label="Filter by {tag}" onclick={() => change({ filter: tag })}>
+                {tag}
+              </button>
+            {/each}
           </td>
           <td class="of-since">{age(row.machine.since_ms, cluster.now)}</td>
           <td class="of-memory">{memory(row.machine.memory_mib)}</td>
@@ -197,4 +205,4 @@
     <tr class="gap" aria-hidden="true" style:height="{(found.length - stripe.to) * rowPx}px"></tr>
   </tbody>
 </table>
-{#if found.length === 0}<p class="soft">No machine has that in its name, host or state.</p>{/if}
+{#if found.length === 0}<p class="soft">No results</p>{/if}

@@ -8,17 +8,17 @@
 
 <section class={['host', 'remote', { lost: node.isLost }]} aria-label={node.name}>
   <header>
-    <h2>
-      {#if node.isLost}<Mark mark="bad" label="lost" />{/if}
+    <h3>
+      {#if node.isLost}<Mark mark="bad" label="not responding" />{/if}
       {node.name}
-    </h2>
+    </h3>
     <span class={[{ red: node.isLost }]}>{node.shown.word}</span>
   </header>
   <p class="soft">{node.facts}</p>
   <ul>
     {#each node.runs as { name, shown } (name)}
       <li class="vm">
-        <Mark mark={shown.mark} label={shown.word || 'runs'} />
+        <Mark mark={shown.mark} label={shown.word || 'running'} />
         <a href={toResource(name)} draggable="false">{name}</a>
         <span>{shown.word}</span>
       </li>

@@ -27,7 +27,7 @@
 
 <p class="answer"><Mark {mark} /><b>{answerTogether(shared, !!found.leaves)}</b></p>
 {#if stay.length}
-  <ul class="staying" aria-label="Not to {column.name}">
+  <ul class="staying" aria-label="VMs that cannot migrate to {column.name}">
     {#each stay.slice(0, STAYING_SHOWN) as { resource, why } (resource)}
       <li><b>{resource}</b> {cluster.timed(why.join(' '))}</li>
     {/each}
@@ -37,28 +37,28 @@
 {#if fit.length}
   <dl>
     {#if here.length}
-      <dt>Here already</dt>
+      <dt>Already here</dt>
       <dd>{here.length}</dd>
     {/if}
     {#if found.leaves}
-      <dt>Otherwise</dt>
+      <dt>Without a rule</dt>
       <dd>{found.leaves}</dd>
-      <dt>Hold them</dt>
+      <dt>Pin them</dt>
       <dd><Hold /></dd>
     {/if}
-    <dt>They go</dt>
-    <dd class={[{ red: reached?.isInterrupted }]}>{reached?.text ?? found.error ?? 'is being worked out …'}</dd>
+    <dt>Method</dt>
+    <dd class={[{ red: reached?.isInterrupted }]}>{reached?.text ?? found.error ?? 'Calculating…'}</dd>
     {#if beside}
-      <dt>With them</dt>
+      <dt>Also moves</dt>
       <dd>{others(beside)}</dd>
     {/if}
     {#if column.freeMib !== null}
-      <dt>Free then</dt>
+      <dt>Free memory afterwards</dt>
       <dd>{freeThen(column.name, column.freeMib, moving.mib(column.name))}</dd>
     {/if}
     {#if outcome && !moving.isBrief}
       <dt>If a host fails</dt>
-      <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>
+      <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'Calculating…'}</dd>
     {/if}
   </dl>
 {/if}

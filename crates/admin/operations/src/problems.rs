@@ -6,7 +6,8 @@ mod hosts;
 mod remotes;
 mod resources;
 
-use hafen_api::{Advice, GapExtent, NodeState, ProtectionGap, StatusReport};
+use hafen_api::tasks::TaskId;
+use hafen_api::{Advice, FailedOperation, GapExtent, NodeState, ProtectionGap, StatusReport};
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::Leftover;
 use serde::Serialize;
@@ -64,6 +65,20 @@ impl OfferedAction {
     }
 }
 
+/// The records behind a problem, for a front end that words it in its own way.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ProblemSource {
+    /// The problem's kind, host and resource identify them.
+    Status,
+    /// Failed operations that differ only in their host.
+    Failures(Vec<FailedOperation>),
+    Leftover(Leftover),
+    /// A task that has halted.
+    Task {
+        id: TaskId,
+    },
+}
+
 /// One row in the list of problems.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Problem {
@@ -97,6 +112,8 @@ pub struct Problem {
     /// Further details, line by line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub details: Vec<String>,
+    #[serde(skip)]
+    pub source: ProblemSource,
 }
 
 impl Problem {
@@ -121,6 +138,7 @@ impl Problem {
             remedy: None,
             act: None,
             details: Vec::new(),
+            source: ProblemSource::Status,
         }
     }
 
@@ -245,6 +263,7 @@ pub fn halted_task(task: &hafen_api::tasks::Task) -> Problem {
     let cause = format!("\"{}\" has halted", task.title);
     Problem {
         fix: format!("Fix the cause and run `hafen task resume {id}`, or run `hafen task cancel {id}`"),
+        source: ProblemSource::Task { id },
         ..Problem::new(Urgency::Human, Condition::Warn, "task-halted", cause, why)
     }
 }
@@ -255,6 +274,7 @@ fn left_over(one: &Leftover, now: u64) -> Problem {
     Problem {
         fix: format!("`{}` removes it", one.remedy()),
         resource: Some(one.resource.clone()),
+        source: ProblemSource::Leftover(one.clone()),
         ..Problem::new(Urgency::Leftover, Condition::Warn, "move", cause, "")
     }
 }

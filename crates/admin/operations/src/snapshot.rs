@@ -164,20 +164,25 @@ impl ClusterSnapshot {
 
     /// `only` precedes a single VM, and `every` the number of all VMs.
     fn headline_with(&self, only: &str, every: &str) -> Option<String> {
-        let is_vm =
-            |name: &str| self.status.resources.iter().any(|one| one.id == name && one.virtual_machine);
-        let unknown = self.resources.iter().filter(|one| self.awaits_probe(one) && is_vm(&one.name)).count();
+        let vms = self.status.resources.iter().filter(|one| one.virtual_machine);
+        let vms: BTreeSet<&str> = vms.map(|one| one.id.as_str()).collect();
+        let is_vm = |name: &str| vms.contains(name);
+        let all = self.resources.iter().zip(&self.conditions);
+        let wanted = all.filter(|(one, condition)| **condition != Condition::Idle && is_vm(&one.name));
+        let (unprobed, unplaced): (Vec<_>, Vec<_>) =
+            wanted.filter(|(one, _)| self.is_unknown(one)).partition(|(one, _)| self.awaits_probe(one));
+        // These count as affected, but may be running.
+        let (unknown, unplaced) = (unprobed.len() + unplaced.len(), unplaced.len());
         let on_lost = |one: &&ResourceStatus| {
             let is_lost = |host: &String| self.lost_hosts().any(|lost| lost == host);
             one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(is_lost) && is_vm(&one.name)
         };
         let unfenced = self.resources.iter().filter(on_lost).count();
         let paused = self.states.values().filter(|state| **state == ResourceState::Paused).count();
-        match self.machines() {
+        let (all, affected) = self.machines();
+        match (all, affected.saturating_sub(unplaced)) {
             (0, _) => None,
-            _ if !self.sees_all() => {
-                Some(format!("{} cannot tell how the VMs on other hosts are", self.status.host))
-            }
+            _ if !self.sees_all() => Some("The state of the VMs on other hosts is unknown".to_owned()),
             (_, 0) if unknown == 1 => Some("The state of 1 VM is unknown until it is probed".to_owned()),
             (_, 0) if unknown > 1 => {
                 Some(format!("The state of {unknown} VMs is unknown until they are probed"))
@@ -194,9 +199,9 @@ impl ClusterSnapshot {
             }
             (_, 0) if paused == 1 => Some("1 VM is paused".to_owned()),
             (_, 0) if paused > 1 => Some(format!("{paused} VMs are paused")),
-            (1, 0) => Some(format!("{only} VM runs")),
+            (1, 0) => Some(format!("{only} VM is running")),
             (1, 1) => Some(format!("{only} VM is down")),
-            (all, 0) => Some(format!("{every}{all} VMs run")),
+            (all, 0) => Some(format!("{every}{all} VMs are running")),
             (all, 1) => Some(format!("1 of {all} VMs is down")),
             (all, down) => Some(format!("{down} of {all} VMs are down")),
         }

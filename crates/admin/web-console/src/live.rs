@@ -4,6 +4,8 @@
 //! A heartbeat is sent each second. Without it, a page warns and disables its actions. Times are sent as `@MILLISECONDS`, since
 //! only the page knows the local time zone.
 
+mod tasks;
+
 use std::collections::{HashMap, VecDeque};
 use std::error::Error;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
@@ -18,9 +20,11 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::sync::broadcast;
 
+use self::tasks::SentTasks;
 use crate::cpu_history::CpuHistory;
 use crate::past::is_shown;
 use crate::view::View;
+use crate::view::problems::ignore_migrations;
 use crate::worker::Worker;
 use crate::{Connect, locked};
 
@@ -76,10 +80,13 @@ struct State {
     /// The VMs for which pages draw CPU graphs.
     curves: Vec<String>,
     recent: VecDeque<(u64, Bytes)>,
+    tasks: SentTasks,
     /// Time of the daemon's last reply.
     heard_ms: u64,
     /// The error that keeps the snapshot from being current, if any.
     failure: Option<String>,
+    /// Whether something has changed that causes no event.
+    is_stale: bool,
     /// Whether the watcher thread has ended.
     is_over: bool,
 }
@@ -103,8 +110,10 @@ impl Default for State {
             snapshot: Bytes::new(),
             curves: Vec::new(),
             recent: VecDeque::new(),
+            tasks: SentTasks::default(),
             heard_ms: 0,
             failure: None,
+            is_stale: false,
             is_over: false,
         }
     }
@@ -120,7 +129,12 @@ impl Live {
                 std::thread::sleep(if locked(&noted).is_blank() { LOOK_INTERVAL } else { MINUTE });
             }
         });
-        Self { connect, worker: Worker::start(), feeds, hour }
+        Self { connect, worker: Worker::shared().clone(), feeds, hour }
+    }
+
+    /// Refreshes all feeds within a second, after a change that causes no event.
+    pub(crate) fn invalidate(&self) {
+        locked(&self.feeds).values().for_each(|feed| locked(&feed.state).is_stale = true);
     }
 
     /// Returns a user's feed, and starts it if necessary.
@@ -161,7 +175,10 @@ impl Feed {
         let first =
             missed.unwrap_or_else(|| if state.snapshot.is_empty() { Vec::new() } else { state.whole() });
         let hour = state.curves().and_then(|names| self.whole_hour(names));
-        (first.into_iter().chain(hour).chain([state.pulse()]).collect(), self.pages.subscribe())
+        (
+            first.into_iter().chain(hour).chain(state.tasks.whole()).chain([state.pulse()]).collect(),
+            self.pages.subscribe(),
+        )
     }
 
     /// Returns the event with the last hour's CPU samples of these VMs, if there are any.
@@ -211,6 +228,18 @@ impl Feed {
         if let Some(hour) = state.curves().filter(|_| is_first).and_then(|names| self.whole_hour(names)) {
             let _ = self.pages.send(hour);
         }
+    }
+
+    /// Lists the user's tasks, and sends those that have changed to the pages. Returns the pause until the next listing.
+    fn list_tasks(&self, cluster: &mut Cluster) -> Duration {
+        let began = Instant::now();
+        let listed = cluster.tasks().ok();
+        let pause = tasks::pause_after(listed.as_deref(), began.elapsed());
+        let mut state = locked(&self.state);
+        if let Some(event) = listed.and_then(|listed| state.tasks.update(listed)) {
+            let _ = self.pages.send(event);
+        }
+        pause
     }
 
     fn pulse(&self, failure: Option<String>) {
@@ -324,6 +353,7 @@ impl Watcher {
         let mut looked_at: Option<Instant> = None;
         let mut not_before = Instant::now() + GATHER;
         let mut is_due = true;
+        let mut tasks_due = Instant::now();
         let mut interval = LOOK_INTERVAL;
         loop {
             let pause =
@@ -345,6 +375,7 @@ impl Watcher {
                     true
                 }
             };
+            is_due |= std::mem::take(&mut locked(&self.feed.state).is_stale);
             is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= interval);
             if is_due && Instant::now() >= not_before {
                 let began = Instant::now();
@@ -355,6 +386,10 @@ impl Watcher {
                 cluster.running()?.request(Request::WhoAmI)?;
             }
             self.feed.pulse(None);
+            if Instant::now() >= tasks_due {
+                let pause = self.feed.list_tasks(&mut cluster);
+                tasks_due = Instant::now() + pause;
+            }
             if self.is_unwatched() {
                 return Ok(());
             }
@@ -365,7 +400,11 @@ impl Watcher {
     fn refresh(&self) -> Result<Duration, Box<dyn Error>> {
         let own = self.clone();
         let looked = self.worker.run(move || {
-            let (snapshot, cib) = Cluster::of_daemon(own.client()?).snapshot()?;
+            let (mut cluster, began_ms) = (Cluster::of_daemon(own.client()?), now_ms());
+            let (mut snapshot, cib) = cluster.snapshot()?;
+            if !snapshot.leftovers.is_empty() {
+                ignore_migrations(&mut snapshot, &cluster.tasks().unwrap_or_default(), began_ms);
+            }
             let view = View::of(&snapshot, &cib, own.events.iter().map(Arc::as_ref), &moment);
             // A countdown produces no events, so poll faster.
             let interval = snapshot.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
@@ -412,59 +451,4 @@ pub(crate) fn moment(wall_ms: u64) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn map(value: Value) -> Map<String, Value> {
-        match value {
-            Value::Object(map) => map,
-            other => panic!("{other}"),
-        }
-    }
-
-    fn feed() -> Feed {
-        Feed { state: Mutex::default(), pages: broadcast::channel(8).0, hour: Arc::default() }
-    }
-
-    fn text(bytes: &Bytes) -> String {
-        String::from_utf8(bytes.to_vec()).expect("text")
-    }
-
-    #[test]
-    fn pages_receive_only_differences() {
-        let one = map(json!({ "machines": { "a": 1, "b": 1 }, "about": { "x": 1, "y": 1 } }));
-        let two = map(json!({ "machines": { "a": 1, "c": 1 }, "about": { "x": 2, "y": 1 } }));
-        let diff = map(json!({ "machines": { "b": null, "c": 1 }, "about": { "x": 2, "y": 1 } }));
-        assert_eq!(difference(&one, &two), diff);
-        assert!(difference(&two, &two).is_empty());
-    }
-
-    #[test]
-    fn a_page_goes_on_where_it_was() {
-        let feed = feed();
-        assert_eq!(feed.join(None).0.len(), 1, "there is only a pulse before the first snapshot");
-        let first = locked(&feed.state).sequence;
-        for number in 1..=4 {
-            feed.show(map(json!({ "machines": { "a": number } })));
-        }
-        let id = format!("id: {}\n", first + 4);
-        let (diff, mut later) = feed.join(Some(first + 3));
-        assert!(text(&diff[0]).starts_with(&(id.clone() + "event: change\n")) && diff.len() == 2, "{diff:?}");
-        let (diff, _) = feed.join(None);
-        assert!(text(&diff[0]).starts_with(&(id + "event: picture\n")), "{diff:?}");
-        // A number from another feed.
-        let (diff, _) = feed.join(Some(9));
-        assert!(text(&diff[0]).contains("event: picture"), "{diff:?}");
-        feed.show(map(json!({ "machines": { "a": 4 } })));
-        feed.show(map(json!({ "machines": {} })));
-        assert!(text(&later.try_recv().expect("a frame")).contains(r#"{"machines":{"a":null}}"#));
-        for number in 0..RECENT_MAXIMUM {
-            feed.show(map(json!({ "machines": { "a": number } })));
-        }
-        assert_eq!(locked(&feed.state).recent.len(), RECENT_MAXIMUM);
-        let (diff, _) = feed.join(Some(first + 1));
-        assert!(text(&diff[0]).contains("event: picture"), "that is too long ago");
-        feed.show(map(json!({ "machines": { "a": "x".repeat(RECENT_BYTES_MAXIMUM) } })));
-        assert!(locked(&feed.state).recent.is_empty(), "that is too much to keep");
-    }
-}
+mod tests;

@@ -3,6 +3,7 @@
 //! The allocator keeps freed memory for the thread that used it. With a thread per user, each would keep enough for a parsed CIB.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::LazyLock;
 use std::sync::mpsc::{self, Sender};
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -13,7 +14,13 @@ type Job = Box<dyn FnOnce() + Send>;
 pub(crate) struct Worker(Sender<Job>);
 
 impl Worker {
-    pub(crate) fn start() -> Self {
+    /// Returns the worker of this process.
+    pub(crate) fn shared() -> &'static Self {
+        static WORKER: LazyLock<Worker> = LazyLock::new(Worker::start);
+        &WORKER
+    }
+
+    fn start() -> Self {
         let (sender, jobs) = mpsc::channel::<Job>();
         std::thread::spawn(move || {
             jobs.into_iter().for_each(|job| drop(catch_unwind(AssertUnwindSafe(job))))

@@ -335,7 +335,7 @@ mod tests {
         report.host = "host2".into();
         let text = render(&snapshot(report));
         let words: Vec<&str> = text.split_whitespace().collect();
-        let head = "host2 cannot tell how the VMs on other hosts are ! host2 has no quorum: it does not see host1; what \
+        let head = "The state of the VMs on other hosts is unknown ! host2 has no quorum: it does not see host1; what \
                     runs there is unknown; what runs on host2 is stopped in 11 s";
         assert!(words.join(" ").starts_with(head), "{text}");
         assert!(!text.contains("is lost"), "{text}");
@@ -356,7 +356,7 @@ mod tests {
     fn programs_get_the_problems_too() {
         let json = serde_json::to_value(Overview::of(&snapshot(report()), &utc)).expect("JSON");
         assert_eq!(json["host"], "host1");
-        assert_eq!(json["headline"], "The VM runs");
+        assert_eq!(json["headline"], "The VM is running");
         assert_eq!(json["problems"][0]["kind"], "host-lost");
         assert_eq!(json["problems"][0]["urgency"], "mending");
     }

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use hafen_cib::Cib;
 use hafen_cib::views::Resource;
-use hafen_cib::{Cib, Element};
 use hafen_procedures::apply_vm::{CurrentDisk, CurrentVm, RunState, VmHypervisor};
 use hafen_vm_config::{DEFINITION, VirtualMachine, VmAgent, virtual_machine, virtual_machines};
 use hafen_vm_definition::{Requirement, VmDefinition};
 
 use crate::capacity::set_value;
-use crate::notes_of;
 use crate::pools::pools;
+use crate::{notes_of, tags_by_object};
 
 /// The meta attribute with sizes that a VM's disks have at least: `MIB:PATH`, separated by commas. Only a host knows a disk's size,
 /// and a creator may not ask one.
@@ -57,12 +57,7 @@ pub(super) fn record_sizes(cib: &mut Cib, vm: &str, disks: &[CurrentDisk]) {
 
 impl<'c> Reader<'c> {
     fn new(cib: &'c Cib) -> Self {
-        let mut tags: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
-        for tag in cib.section("tags").into_iter().flat_map(Element::children) {
-            for member in tag.children_named("obj_ref").filter_map(Element::id) {
-                tags.entry(member).or_default().extend(tag.id().map(str::to_owned));
-            }
-        }
+        let tags = tags_by_object(cib);
         Self { cib, pools: pools(cib).into_iter().map(|(name, pool)| (name, pool.folder())).collect(), tags }
     }
 

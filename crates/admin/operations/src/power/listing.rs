@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::{ResourceReport, ResourceState, StatusReport};
-use hafen_cib::{Cib, Element};
+use hafen_cib::Cib;
 use hafen_vm_config::{
     DEFINITION, GuestShutdown, PauseReason, VirtualMachine, is_stopped_by_guest, virtual_machines,
 };
 use hafen_vm_definition::Sizes;
 use serde::Serialize;
+
+use crate::tags_by_object;
 
 /// A VM in `hafen vm list`. docs/reference/json.md describes the fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -30,17 +32,6 @@ pub struct VmListing {
     pub used_memory_mib: Option<u64>,
     pub cpu_percent: Option<u32>,
     pub tags: BTreeSet<String>,
-}
-
-/// Returns the tags of each object that has any.
-fn tags_by_object(cib: &Cib) -> BTreeMap<&str, BTreeSet<String>> {
-    let mut all = BTreeMap::<_, BTreeSet<_>>::new();
-    for tag in cib.section("tags").into_iter().flat_map(Element::children) {
-        for object in tag.children_named("obj_ref").filter_map(Element::id) {
-            all.entry(object).or_default().extend(tag.id().map(str::to_owned));
-        }
-    }
-    all
 }
 
 /// Returns all VMs, in the order of the configuration.

@@ -7,7 +7,7 @@ use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::PauseReason;
 
-use super::{OfferedAction, Problem, Urgency, names, remotes};
+use super::{OfferedAction, Problem, ProblemSource, Urgency, names, remotes};
 use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
@@ -90,6 +90,7 @@ fn of_failures(
         details,
         holds_up,
         resource: name,
+        source: ProblemSource::Failures(failures.iter().copied().cloned().collect()),
         ..Problem::new(urgency, condition, "failure", format!("{what} failed"), how).with_hint(hint)
     })
 }

@@ -1,7 +1,7 @@
 //! The tags and notes of VMs. Tags are Pacemaker's `tag` objects, and notes are the `description` of the VM's resource. Neither
 //! reaches an agent, so changing them restarts nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_analysis::preview;
 use hafen_cib::{Cib, Element};
@@ -30,6 +30,18 @@ fn member<'c>(tag: Element<'c>, vm: &str) -> Option<Element<'c>> {
 #[must_use]
 pub fn tags_of(cib: &Cib, vm: &str) -> BTreeSet<String> {
     tags(cib).filter(|tag| member(*tag, vm).is_some()).filter_map(Element::id).map(str::to_owned).collect()
+}
+
+/// Returns the tags of each object that has any.
+#[must_use]
+pub fn tags_by_object(cib: &Cib) -> BTreeMap<&str, BTreeSet<String>> {
+    let mut all = BTreeMap::<_, BTreeSet<_>>::new();
+    for tag in tags(cib) {
+        for object in tag.children_named("obj_ref").filter_map(Element::id) {
+            all.entry(object).or_default().extend(tag.id().map(str::to_owned));
+        }
+    }
+    all
 }
 
 /// Returns the VMs that a tag lists, in its order.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use hafen_analysis::budget::Budget;
+use hafen_analysis::budget::{Budget, RecoveryStepKind};
 use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_check::{CheckResult, Level, RunCheck};
@@ -19,12 +19,12 @@ use utoipa::ToSchema;
 
 use super::hosts::{DeviceAnswer, answer};
 use super::jobs::Job;
-use super::site::here;
+use super::site::{here, on_own_host};
 use crate::access::User;
 use crate::answers::ApiError;
 use crate::server::Console;
 
-/// A line of `hafen check`.
+/// A finding of `hafen check`.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Finding {
     /// `ok`, `advice`, `warning` or `error`.
@@ -56,6 +56,19 @@ pub(crate) struct CapacityView {
     hosts_lost: usize,
     hosts: Vec<LoadView>,
     findings: Vec<Finding>,
+    /// The smallest sets of lost hosts after which VMs do not run or do not fit.
+    shortfalls: Vec<ShortfallView>,
+}
+
+/// The result of losing some hosts.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct ShortfallView {
+    /// Empty if the shortfall exists with all present hosts.
+    lost: Vec<String>,
+    /// The resources that would not run.
+    stranded: Vec<String>,
+    /// The hosts that would be overcommitted.
+    overloaded: Vec<String>,
 }
 
 /// The capacity of a host, and the part that is allocated to its VMs.
@@ -72,7 +85,7 @@ pub(crate) struct LoadView {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Recovery {
     host: String,
-    /// The resource that runs again last; none if nothing starts elsewhere.
+    /// The resource that recovers last. `null` if none restarts on another host.
     last: Option<String>,
     /// The other hosts would have no quorum.
     ends_quorum: bool,
@@ -86,16 +99,18 @@ pub(crate) struct Recovery {
     remedy: Option<Fix>,
     /// Delays that are not included.
     gaps: Vec<String>,
-    /// Its last fencing by devices, in a drill or in earnest.
+    /// The host's last fencing by a device, including drills.
     fenced: Option<FencingSummary>,
 }
 
-/// A part of the time.
+/// A phase of the recovery time.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct PartOfRecovery {
+    /// `detection`, `fencing`, `start` or `other`.
+    phase: &'static str,
     what: String,
     duration_ms: u64,
-    /// It was measured, and is not only what a timeout allows.
+    /// Whether the time was measured. Otherwise it is a timeout.
     is_seen: bool,
 }
 
@@ -114,7 +129,7 @@ pub(crate) async fn findings(
     State(console): State<Arc<Console>>,
     user: User,
 ) -> Result<Json<Vec<Finding>>, ApiError> {
-    let lines: Vec<CheckResult> = console.work(&user, |cluster| Ok(here(cluster, &RunCheck {})?)).await?;
+    let lines: Vec<CheckResult> = console.work(&user, |cluster| on_own_host(cluster, &RunCheck {})).await?;
     Ok(Json(
         lines
             .into_iter()
@@ -129,7 +144,7 @@ pub(crate) async fn findings(
     ))
 }
 
-/// As `hafen capacity`.
+/// Returns the report of `hafen capacity`.
 #[utoipa::path(get, path = "/api/v1/checks/capacity", responses((status = 200, body = CapacityView)))]
 pub(crate) async fn capacity(
     State(console): State<Arc<Console>>,
@@ -168,7 +183,13 @@ pub(crate) async fn capacity(
         total_cpus: one.total.get(CPU).copied(),
         host: one.host,
     });
-    Ok(Json(CapacityView { hosts_lost: report.hosts_lost, hosts: hosts.collect(), findings }))
+    let shortfalls = report.shortfalls.into_iter().map(|(one, _)| ShortfallView {
+        lost: one.lost,
+        stranded: one.stranded,
+        overloaded: one.overloaded.into_iter().map(|(host, _)| host).collect(),
+    });
+    let (hosts, shortfalls) = (hosts.collect(), shortfalls.collect());
+    Ok(Json(CapacityView { hosts_lost: report.hosts_lost, hosts, findings, shortfalls }))
 }
 
 fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
@@ -182,6 +203,12 @@ fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
         worst_ms: longest.map_or(0, |one| one.worst.total_ms),
         parts: parts
             .map(|part| PartOfRecovery {
+                phase: match part.kind {
+                    RecoveryStepKind::Detection | RecoveryStepKind::Monitor => "detection",
+                    RecoveryStepKind::FencingDelay | RecoveryStepKind::Fencing => "fencing",
+                    RecoveryStepKind::Start => "start",
+                    RecoveryStepKind::Stop | RecoveryStepKind::Other => "other",
+                },
                 what: part.what.clone(),
                 duration_ms: part.duration_ms,
                 is_seen: part.seen,
@@ -195,7 +222,7 @@ fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
     }
 }
 
-/// As `hafen budget`, with the last fencing of each host.
+/// Returns the recovery times of `hafen budget`, with the last fencing of each host.
 #[utoipa::path(get, path = "/api/v1/checks/recovery", responses((status = 200, body = [Recovery])))]
 pub(crate) async fn recoveries(
     State(console): State<Arc<Console>>,
@@ -203,8 +230,9 @@ pub(crate) async fn recoveries(
 ) -> Result<Json<Vec<Recovery>>, ApiError> {
     let found = console.work(&user, |cluster| {
         let (snapshot, _) = cluster.snapshot()?;
-        let detection = here(cluster, &GetDetectionTimes {})
-            .map_err(|why| format!("the time until a loss is noticed ({why})"));
+        let detection = cluster
+            .read(&snapshot.status.host, &GetDetectionTimes {})
+            .map_err(|why| format!("the time to detect a host failure ({why})"));
         let hosts: Vec<&str> = snapshot.status.hosts.iter().map(|host| host.name.as_str()).collect();
         let fenced = |host: &str| {
             let mut records = snapshot
@@ -228,7 +256,7 @@ pub(crate) async fn recoveries(
     found.await.map(Json)
 }
 
-/// Asks all fence devices whether they work, as `hafen fence drill` does. Nothing is switched.
+/// Checks that each fence device responds, as `hafen fence drill` does. No host is powered off.
 #[utoipa::path(post, path = "/api/v1/checks/devices", responses((status = 200, body = [DeviceAnswer])))]
 pub(crate) async fn devices(
     State(console): State<Arc<Console>>,
@@ -245,7 +273,7 @@ pub(crate) async fn devices(
 #[schema(as = Fixing)]
 pub(crate) struct FixRequest {
     /// It has `fix` (`set-up-migration`, `replace-tls`, `adopt`, `renew-certificates`, `push-files`, `tune`, `add-link`, `cancel-shutdown`), and `about`
-    /// for the machine or the network.
+    /// for the VM or the network.
     #[schema(value_type = Object)]
     #[serde(rename = "mend")]
     host_fix: HostFix,
@@ -255,7 +283,7 @@ pub(crate) struct FixRequest {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct FixPlan {
     text: String,
-    /// The same on the command line.
+    /// The equivalent command.
     command: String,
 }
 
@@ -272,7 +300,7 @@ pub(crate) async fn consider_fix(
     Ok(Json(FixPlan { text, command }))
 }
 
-/// Begins to carry such a fix out. The job's notes have its output.
+/// Starts a fix that changes the hosts. The job's notes have its output.
 #[utoipa::path(post, path = "/api/v1/checks/fixes/apply", request_body = FixRequest, responses((status = 200, body = Job), (status = 403, body = ApiError)))]
 pub(crate) async fn apply_fix(
     State(console): State<Arc<Console>>,

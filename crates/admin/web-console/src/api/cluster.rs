@@ -43,14 +43,15 @@ pub(crate) async fn snapshot(State(console): State<Arc<Console>>, user: User) ->
         }
     };
     let snapshot = tokio::time::timeout(FIRST_TIMEOUT, first).await;
-    let text = "The daemon of this host does not answer";
+    let text = "The daemon of this host is not responding";
     let snapshot =
         snapshot.map_err(|_| ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer, text))?;
     Ok(([(CONTENT_TYPE, "application/json")], snapshot).into_response())
 }
 
-/// Streams the cluster's state as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
-/// one, `null` for what is gone), and each second a `pulse`. `Last-Event-ID` or `after` goes on after a change.
+/// Streams the cluster's state as server-sent events. The first one, named `picture`, is a snapshot. Each `change` has the differences, with
+/// single entries of `hosts`, `machines` and `resources`, and `null` for a removed one. A `pulse` follows each second. `Last-Event-ID` or `after`
+/// resumes after a change. `tasks` has the `ids` of the open and the recent tasks, newest first, and those that have `changed`.
 #[utoipa::path(get, path = "/api/v1/cluster/live", params(("after" = Option<u64>, Query)),
     responses((status = 200, content_type = "text/event-stream", body = String)))]
 pub(crate) async fn live(
@@ -96,8 +97,9 @@ impl Page {
     }
 }
 
-/// This description.
+/// Returns this OpenAPI description.
 #[utoipa::path(get, path = "/api/v1/openapi.json", responses((status = 200, body = Object)))]
 pub(crate) async fn openapi() -> Response {
-    ([(CONTENT_TYPE, "application/json")], crate::openapi::document()).into_response()
+    // Generating it takes 17 MB, which the allocator keeps for each thread. A test compares this file with the code.
+    ([(CONTENT_TYPE, "application/json")], include_str!("../../openapi.json")).into_response()
 }
