@@ -38,7 +38,7 @@
       <span>
         {#if reservedMib}<i class="reserved"></i>{size(reservedMib)} reserved for failover{/if}
       </span>
-      {#if freeMib !== null}<span>
+      {#if freeMib !== null && totalMib !== null}<span>
           {freeMib < 0 ? `${size(-freeMib)} overcommitted` : `${size(freeMib)} free`}
         </span>{/if}
     </p>
