@@ -66,7 +66,7 @@ pub(crate) struct ShutdownRequest {
     /// Whether the hosts power off. Otherwise they only stop Hafen.
     power_off: bool,
     /// The `seen` of the preview.
-    seen: String,
+    seen: Option<String>,
 }
 
 /// Issues a token for one new host, as `hafen token` does on this host.
@@ -143,7 +143,7 @@ pub(crate) async fn apply_shutdown(
     let done = console.audited(&user, "shut the cluster down".to_owned(), move |cluster| {
         let preview = preview_shutdown(cluster)?;
         typed(&preview.cluster, &request.typed)?;
-        confirmed(&request.seen, &preview.seen, &[])?;
+        confirmed(request.seen.as_deref(), &preview.seen, &[])?;
         Ok(cluster.shut_down_all(request.power_off, None)?)
     });
     done.await.map(|_| StatusCode::NO_CONTENT)

@@ -31,7 +31,7 @@ pub(crate) struct EvacuationRequest {
     /// Whether to reboot the empty host, and then move its VMs back.
     reboot: bool,
     /// The `seen` of the preview.
-    seen: String,
+    seen: Option<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -70,7 +70,7 @@ pub(crate) struct UpdateRequest {
     /// Whether errors that the checks report before a host's turn are accepted.
     ignore_errors: bool,
     /// The `seen` of the preview.
-    seen: String,
+    seen: Option<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -107,11 +107,11 @@ pub(crate) struct MaintenanceRun {
 }
 
 /// Refuses to begin unless the user has seen this preview, and nothing speaks against it.
-pub(super) fn confirmed(seen: &str, current: &str, refusals: &[String]) -> Result<(), ApiError> {
+pub(super) fn confirmed(seen: Option<&str>, current: &str, refusals: &[String]) -> Result<(), ApiError> {
     if !refusals.is_empty() {
         return Err(ApiError::new(StatusCode::CONFLICT, RefusalCode::Conflict, refusals.join("\n")));
     }
-    if seen == current { Ok(()) } else { Err(ApiError::preview_outdated()) }
+    if seen == Some(current) { Ok(()) } else { Err(ApiError::preview_outdated()) }
 }
 
 fn live_migrations(preview: &Preview, status: &StatusReport) -> Vec<PlannedMigration> {
@@ -184,7 +184,7 @@ pub(crate) async fn apply_evacuation(
     let what = format!("{} {host}", if request.reboot { "reboot" } else { "drain" });
     let task = console.audited(&user, what, move |cluster| {
         let preview = preview_evacuation(cluster, &host, request.reboot)?;
-        confirmed(&request.seen, &preview.seen, &preview.refusals)?;
+        confirmed(request.seen.as_deref(), &preview.seen, &preview.refusals)?;
         let allow_stop = !preview.interruptions.is_empty();
         Ok(match request.reboot {
             true => cluster.submit(&RebootHost { host, allow_stop }, OnConflict::Refuse)?,
@@ -241,7 +241,7 @@ pub(crate) async fn apply_update(
     let task = console.audited(&user, "update the hosts".to_owned(), move |cluster| {
         let update = request.update();
         let preview = preview_update(cluster, &update)?;
-        confirmed(&request.seen, &preview.seen, &preview.refusals)?;
+        confirmed(request.seen.as_deref(), &preview.seen, &preview.refusals)?;
         Ok(cluster.submit(&update, OnConflict::Refuse)?)
     });
     Ok(Json(MaintenanceStarted { task: task.await?.id.to_string() }))
