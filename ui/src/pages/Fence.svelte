@@ -2,63 +2,100 @@
   import { untrack } from 'svelte';
 
   import { api } from '../api';
+  import { hostApi } from '../api/host';
+  import { asked, messageOf } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { names } from '../model/format';
-  import type { Evidence as Found, View } from '../model/types';
+  import { retryFencing } from '../hostActions';
+  import { ApiError } from '../http';
+  import { clock } from '../model/format';
+  import { evidenceKey, fenceWarning, lostHosts } from '../model/host';
+  import { hostState, machineState } from '../model/marks';
+  import { toHost, toResource } from '../model/route';
+  import { toneOf, toneOfMark } from '../model/tone';
+  import type { View } from '../model/types';
+  import Card from '../parts/Card.svelte';
   import Evidence from '../parts/Evidence.svelte';
   import Fates from '../parts/Fates.svelte';
-  import Mark from '../parts/Mark.svelte';
+  import Page from '../parts/Page.svelte';
+  import Problem from '../parts/Problem.svelte';
+  import State from '../parts/State.svelte';
+  import Waiting from '../parts/Waiting.svelte';
 
   let { view, name, isDrill }: { view: View; name: string; isDrill: boolean } = $props();
-  let found = $state<Found | null>(null);
+  const RENEW_MS = 5_000;
+  const HOW = [
+    ['management card', 'I switched it off by its management card (IPMI, iLO, iDRAC) or its PDU'],
+    ['plugs', 'I pulled its plugs'],
+    ['saw', 'I see that it has no power'],
+    ['told', 'Somebody on site confirmed it'],
+  ] as const;
+
   let how = $state('');
   let typed = $state('');
   let staysOff = $state(false);
+  let hasChecked = $state(false);
   let isActing = $state(false);
-  let result = $state('');
   let error = $state('');
   let round = $state(0);
+  /** The accepted request, and the VMs that the host had then. */
+  let result = $state<{ title: string; text: string; vms: string[] } | null>(null);
 
-  const host = $derived(view.hosts[name] ?? view.remote_nodes?.find((node) => node.name === name));
-  const location = $derived(view.hosts[name]?.location);
+  const member = $derived(Object.hasOwn(view.hosts, name) ? view.hosts[name] : undefined);
+  const host = $derived(member ?? view.remote_nodes?.find((node) => node.name === name));
   const isGoneNow = $derived(['unclean', 'offline'].includes(host?.state ?? ''));
   /** The question stays fixed while the user answers, since the host may come back just then. */
   let isGone = $state(untrack(() => isGoneNow));
-  const hasTurned = $derived(isGone !== isGoneNow && !result && !isActing);
-  const machines = $derived(found?.fate.map((one) => one.resource) ?? []);
-  /** A host without quorum may be the one that is cut off, and all others be well. */
-  const isQuorate = $derived(view.about.quorate);
-  let hasLooked = $state(false);
-  const isReady = $derived(
-    typed === name && !!found && (isQuorate || hasLooked) && (!isGone || how !== '') && !isActing && !hasTurned,
+  const hasTurned = $derived(isGone !== isGoneNow && !isActing);
+  const evidence = asked(
+    () =>
+      host ? [evidenceKey(view, name), round, host.state === 'unclean' && Math.floor(cluster.now / RENEW_MS)] : null,
+    () => api.evidence(name),
   );
-  const HOW = [
-    ['plugs', 'I pulled its plugs'],
-    ['saw', 'I see that it has no power'],
-    ['told', 'Somebody there told me'],
-  ] as const;
+  const found = $derived(evidence.value);
+  const details = asked(
+    () => (member && !isGone ? Object.values(view.hosts).map((one) => one.state) : null),
+    () => hostApi.details(name),
+  );
+  /** A host without quorum may be the one that is cut off, while all others are healthy. */
+  const isQuorate = $derived(view.about.quorate);
+  const isFenced = $derived(
+    isQuorate && host?.state === 'offline' && !found?.asks && found?.fencings[0]?.outcome === 'succeeded',
+  );
+  const isReady = $derived(
+    typed === name && !!found && (isQuorate || hasChecked) && (!isGone || how !== '') && !isActing && !hasTurned,
+  );
 
   async function act(event: SubmitEvent): Promise<void> {
     event.preventDefault();
     if (!isReady) return;
     isActing = true;
     error = '';
+    const vms = found?.fate.map((one) => one.resource) ?? [];
     try {
-      const answer = isGone
-        ? await api.confirmOff(name, typed, how, found?.asks ?? null)
-        : await api.fence(name, typed, staysOff, isDrill);
-      result = answer.text;
+      if (isGone) {
+        await api.confirmOff(name, typed, how, found?.asks ?? null);
+        const text = `Confirmed off by ${desk.user} at ${clock(Date.now(), cluster.now)}.`;
+        result = { title: `${name} is confirmed off`, text, vms };
+      } else {
+        await api.fence(name, typed, staysOff, isDrill);
+        result = {
+          title: `Fencing of ${name}`,
+          text: `Requested by ${desk.user} at ${clock(Date.now(), cluster.now)}.`,
+          vms,
+        };
+      }
     } catch (failed) {
-      error = failed instanceof Error ? failed.message : String(failed);
-      // The required confirmation may have changed.
-      round += 1;
+      const isOn = failed instanceof ApiError && failed.refusal.kind === 'host-on';
+      error = isOn ? `Refused: the fence device reports that ${name} is on.` : messageOf(failed);
     } finally {
       isActing = false;
+      // The result, or the required confirmation, has changed.
+      round += 1;
     }
   }
 
-  function again(): void {
+  function review(): void {
     isGone = isGoneNow;
     typed = how = error = '';
   }
@@ -69,117 +106,188 @@
   }
 </script>
 
-{#if !host}
-  <h1>There is no host {name}</h1>
-{:else if result}
-  <div class="answer-head" role="status"><h1>{cluster.sentence(result)}</h1></div>
-  <p><a href="/">To the board</a></p>
-{:else}
-  <div class="narrow">
-    <div class="answer-head">
-      <h1>{isGone ? `Is ${name} off?` : `Fence ${name}?`}</h1>
-      <p>{isGone && found?.asks ? 'The cluster could not prove it.' : ''}</p>
-    </div>
-    <div class="danger">
-      <Mark mark="bad" label="Danger" />
-      <p>
-        {#if isGone}
-          <b>
-            If {name} still runs and you say that it is off,
-            {machines.length
-              ? 'this runs twice on the same disks and destroys its data:'
-              : 'what it runs may run twice and destroy its data.'}
-          </b>
-          {names(machines, 12)}
-        {:else}
-          <b>
-            Its power is cut: {machines.length
-              ? 'this stops at once, and starts elsewhere where it can:'
-              : 'nothing known to run there.'}
-          </b>
-          {names(machines, 12)}
-        {/if}
+{#snippet badge()}
+  {#if host}<State tone={toneOf(host.condition)} text={hostState(host).word} />{/if}
+{/snippet}
+{#snippet leave()}
+  <a class="button" href={toHost(name)}>Show {name}</a>
+  <a class="button main" href="/">Go to the Overview</a>
+{/snippet}
+
+<div class="fence">
+  {#if !host}
+    <Page title="Host not found"><p>The cluster has no host named {name}. <a href="/">Go to the Overview</a></p></Page>
+  {:else if result}
+    <Page title={result.title} state={badge} actions={leave}>
+      <p class="notice" role="status">{result.text}</p>
+      <div class="cards">
+        {#if found}<Evidence {found} />{/if}
+        <Card title="Recovery">
+          <dl class="facts">
+            {#each result.vms as id (id)}
+              {const vm = $derived(view.machines[id])}
+              {#if vm}
+                {const shown = $derived(machineState(vm, lostHosts(view), !!view.about.waiting_for))}
+                <dt><a href={toResource(id)}>{id}</a></dt>
+                <dd>
+                  <State tone={toneOfMark(shown.mark)} text={shown.word || `running on ${vm.hosts.join(', ')}`} />
+                </dd>
+              {/if}
+            {/each}
+          </dl>
+          {#if !result.vms.some((id) => id in view.machines)}<p class="soft">No VM was known to run on {name}.</p>{/if}
+        </Card>
+      </div>
+    </Page>
+  {:else if isGone && hasTurned}
+    <Page title="{name} is back" state={badge} actions={leave}>
+      <p class="notice tone-good" role="alert">
+        {name} is responding again. No confirmation is needed. Leave its power on.
       </p>
-    </div>
-    {#if name === view.about.host}
-      <p class="danger">
-        This console runs on {name}: the page will be cut off before it can show the result. Use the console of another
-        host.
-      </p>
-    {/if}
-    <div class="split even">
-      <Evidence {name} {round} bind:found />
-      <section>
-        <div class="head"><h2>What happens then</h2></div>
-        <Fates fates={found?.fate ?? []} />
-      </section>
-    </div>
-    <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
-    <form class="confirm" onsubmit={act} onkeydown={onKey}>
-      {#if hasTurned}
-        <p class="red" role="alert">
-          {name} is {host.state} now. <button type="button" onclick={again}>Look again</button>
+      {#if found}<Evidence {found} />{/if}
+    </Page>
+  {:else}
+    <Page title={isGone ? `Is ${name} off?` : `Fence ${name}?`} state={badge}>
+      {#snippet facts()}
+        {#if found?.asks}<span>
+            The cluster cannot prove that {name} is off, and waits for a fencing or for your confirmation.
+          </span>{/if}
+        {#if member?.location}<span>Location: {member.location}</span>{/if}
+      {/snippet}
+      {#snippet actions()}
+        {#if found?.can_retry}<button onclick={() => retryFencing(name, () => (round += 1))}>
+            Retry fencing…
+          </button>{/if}
+      {/snippet}
+      {#if isGone && isFenced}
+        <p class="notice tone-good" role="status">{name} has been fenced. The cluster needs no confirmation.</p>
+      {:else if details.value?.is_spare === false}
+        <p class="notice tone-bad">
+          <b>
+            Cuts the power of {name} now. Its VMs crash, and the cluster loses quorum, so they do not restart elsewhere.
+          </b>
+        </p>
+      {:else if found}
+        <p class="notice tone-bad"><b>{fenceWarning(name, isGone, found.fate)}</b></p>
+      {/if}
+      {#if name === view.about.host}
+        <p class="notice tone-warning">
+          This console runs on {name}, so the page loses its connection before it can show the result. Use the console
+          of another host.
         </p>
       {/if}
-      {#if isGone}
-        <h2>Go and look first{location ? `: ${location}` : ''}. Pull all plugs if in doubt.</h2>
-        {#if found?.asks === 'proceed-without'}
-          <p>
-            <b>The cluster goes on without its vote.</b> It must stay off until the others have quorum without it.
-            Changes that only {name} received are lost.
-          </p>
-        {/if}
-        <fieldset>
-          <legend>How do you know?</legend>
-          {#each HOW as [value, text] (value)}
-            <label><input type="radio" bind:group={how} {value} /> {text}</label>
-          {/each}
-        </fieldset>
-      {:else if isDrill}
-        <p>
-          <b>This drill is real:</b> the host is switched off and on, if its devices answer first. To spare what runs there,
-          put it in standby before.
-        </p>
-      {:else}
-        <fieldset>
-          <legend>And then?</legend>
-          <label><input type="radio" bind:group={staysOff} value={false} /> It is switched on again</label>
-          <label><input type="radio" bind:group={staysOff} value={true} /> It stays off</label>
-        </fieldset>
-      {/if}
-      {#if !isQuorate}
-        <div class="danger">
-          <Mark mark="bad" label="Danger" />
-          <div>
-            <b>
-              {view.about.host} has no quorum: perhaps it is {view.about.host} that is cut off, and {name} is well.
-            </b>
-            <p>
-              Look there first:
-              {#each desk.others as other (other.host)}<a href={other.url} target="_self">
-                  {other.host}
-                </a>&nbsp;{/each}
-            </p>
-            <label><input type="checkbox" bind:checked={hasLooked} /> I did: no other host has quorum</label>
-          </div>
+      <Waiting on={evidence} what="the evidence" />
+      {#if found}
+        <div class="cards">
+          <Evidence {found} />
+          {#if details.value?.is_spare !== false}<Card
+              title={isGone ? `Once ${name} is confirmed off` : 'After the fencing'}
+            >
+              <Fates fates={found.fate} />
+            </Card>{/if}
         </div>
       {/if}
-      <label class="typed">
-        Type the host's name
-        <input
-          bind:value={typed}
-          autocomplete="off"
-          autocapitalize="none"
-          spellcheck="false"
-          placeholder={isGone ? 'the host that is off' : 'the host to fence'}
-        />
-      </label>
-      {#if error}<p class="red" role="alert">{error}</p>{/if}
-      <div class="buttons">
-        <button class="main" disabled={!isReady}>{isGone ? `${name} is off` : `Fence ${name}`}</button>
-        <a class="button" href="/">{isGone ? 'It runs, or I am not sure' : 'Leave it alone'}</a>
-        <span class="soft">Recorded as the word of {desk.user}.</span>
-      </div>
-    </form>
-  </div>
-{/if}
+      <Card title="Confirmation">
+        <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
+        <form class="stack" onsubmit={act} onkeydown={onKey}>
+          {#if hasTurned}
+            <p class="notice tone-warning" role="alert">
+              {name} is {hostState(host).word} now. <button type="button" onclick={review}>Review</button>
+            </p>
+          {/if}
+          {#if isGone}
+            {#if !isFenced}<p>Check {name} first. If in doubt, cut its power, and then confirm.</p>{/if}
+            {#if found?.asks === 'proceed-without'}
+              <p class="notice tone-warning">
+                <b>The cluster continues without the vote of {name}.</b>
+                {name} must stay off until the other hosts have quorum without it. Changes that only {name} received are lost.
+              </p>
+            {/if}
+            <fieldset>
+              <legend>How do you know that {name} is off?</legend>
+              {#each HOW as [value, text] (value)}
+                <label><input type="radio" name="how" bind:group={how} {value} /> {text}</label>
+              {/each}
+            </fieldset>
+          {:else if isDrill}
+            <p>
+              <b>This drill is real.</b> If its fence devices respond, {name} is powered off and on. To spare its VMs, evacuate
+              {name} first.
+            </p>
+          {:else}
+            <fieldset>
+              <legend>After the power is cut</legend>
+              <label>
+                <input type="radio" name="then" bind:group={staysOff} value={false} /> Power {name} on again
+              </label>
+              <label><input type="radio" name="then" bind:group={staysOff} value={true} /> Keep {name} off</label>
+            </fieldset>
+          {/if}
+          {#if !isQuorate}
+            <div class="notice tone-bad">
+              <b>
+                {view.about.host} has no quorum. {view.about.host} itself may be isolated, and {name} may be healthy.
+              </b>
+              <p class="others">
+                Check the consoles of the other hosts first.
+                {#each desk.about?.others ?? [] as other (other.host)}<a href={other.url} target="_self">
+                    {other.host}
+                  </a>{/each}
+              </p>
+              <label>
+                <input type="checkbox" bind:checked={hasChecked} /> I have checked that no other host has quorum
+              </label>
+            </div>
+          {/if}
+          <label class="host-name">
+            Type the host's name
+            <input bind:value={typed} autocomplete="off" autocapitalize="none" spellcheck="false" />
+          </label>
+          {#if error}<Problem {error} />{/if}
+          <div class="actions">
+            <button class="destructive" disabled={!isReady}>{isGone ? `${name} is off` : `Fence ${name}`}</button>
+            <a class="button" href="/">{isGone ? 'I am not sure' : 'Cancel'}</a>
+            <span class="soft">Logged as {desk.user}.</span>
+          </div>
+        </form>
+      </Card>
+    </Page>
+  {/if}
+</div>
+
+<style>
+  .fence {
+    max-width: 1000px;
+  }
+  fieldset {
+    display: grid;
+    gap: var(--s2);
+    min-width: 0;
+    padding: 0;
+    border: 0;
+  }
+  legend {
+    margin-bottom: var(--s2);
+    padding: 0;
+    font-weight: 600;
+  }
+  label {
+    display: flex;
+    gap: var(--s2);
+  }
+  .others {
+    display: flex;
+    flex-wrap: wrap;
+    gap: var(--s1) var(--s3);
+    margin-block: var(--s2);
+  }
+  .host-name {
+    display: grid;
+    gap: var(--s1);
+    max-width: 280px;
+    font-weight: 600;
+  }
+  .host-name input {
+    font: 400 1rem/1.5rem var(--mono);
+  }
+</style>

@@ -3,18 +3,46 @@
   import type { Fate } from '../model/types';
   import Mark from './Mark.svelte';
 
-  /** The fate of the resources of a lost host. */
+  /** The recovery of the resources of a lost host. */
   let { fates }: { fates: readonly Fate[] } = $props();
+  const REASONS_MAXIMUM = 2;
 </script>
 
-<ul class="rows fate">
-  {#each fates as one, at (at)}
-    <li>
-      <Mark mark={one.host ? 'next' : 'no'} label={one.host ? 'starts' : 'does not start'} />
-      <a href={toResource(one.resource)}>{one.resource}</a>
-      <span>{one.host ? `starts on ${one.host}` : `does not start. ${one.reasons.slice(0, 2).join('; ')}`}</span>
-    </li>
-  {:else}
-    <li><span></span><span></span><span>Nothing is known to run there.</span></li>
-  {/each}
-</ul>
+{#if fates.length}
+  <ul>
+    {#each fates as { resource, host, reasons }, at (at)}
+      <li>
+        <Mark mark={host ? 'next' : 'no'} />
+        <a href={toResource(resource)}>{resource}</a>
+        {#if host}<span>Restarts on {host}</span>
+        {:else}<span><b class="red">Does not restart.</b> {reasons.slice(0, REASONS_MAXIMUM).join('; ')}</span>{/if}
+      </li>
+    {/each}
+  </ul>
+{:else}
+  <p class="soft">Nothing is known to run on this host.</p>
+{/if}
+
+<style>
+  ul {
+    display: grid;
+    grid-template-columns: 14px fit-content(40%) minmax(0, 1fr);
+    column-gap: var(--s3);
+  }
+  li {
+    display: grid;
+    grid-column: 1 / -1;
+    grid-template-columns: subgrid;
+    padding: 6px 0;
+    overflow-wrap: anywhere;
+  }
+  li + li {
+    border-top: 1px solid var(--line);
+  }
+  li :global(.mark) {
+    margin-top: 3px;
+  }
+  span {
+    color: var(--ink-2);
+  }
+</style>
