@@ -1,54 +1,61 @@
 <script lang="ts">
   import { untrack } from 'svelte';
+  import { MediaQuery } from 'svelte/reactivity';
 
+  import { actions } from './actions.svelte';
   import { api } from './api';
   import { cluster } from './cluster.svelte';
   import { desk } from './desk.svelte';
+  import { menuAtPointer, onKey } from './keys';
+  import { lazy } from './lazy.svelte';
   import { headline } from './model/board';
   import { duration } from './model/format';
-  import Board from './pages/Board.svelte';
-  import Changes from './pages/Changes.svelte';
-  import Checks from './pages/Checks.svelte';
-  import Config from './pages/Config.svelte';
-  import Create from './pages/Create.svelte';
-  import Guest from './pages/Guest.svelte';
-  import Import from './pages/Import.svelte';
-  import Site from './pages/Site.svelte';
-  import Fence from './pages/Fence.svelte';
-  import History from './pages/History.svelte';
-  import HostFix from './pages/HostFix.svelte';
-  import HostPage from './pages/Host.svelte';
+  import { titleOf } from './model/pages';
+  import { situation } from './model/view';
   import Login from './pages/Login.svelte';
-  import ResourcePage from './pages/Resource.svelte';
+  import ActionDialog from './parts/ActionDialog.svelte';
   import CutOff from './parts/CutOff.svelte';
+  import Drawer from './parts/Drawer.svelte';
   import Find from './parts/Find.svelte';
   import Foot from './parts/Foot.svelte';
   import Keys from './parts/Keys.svelte';
-  import Offer from './parts/Offer.svelte';
+  import Loading from './parts/Loading.svelte';
   import Menu from './parts/Menu.svelte';
+  import Offer from './parts/Offer.svelte';
+  import Routes from './parts/Routes.svelte';
+  import SidePanel from './parts/SidePanel.svelte';
   import Top from './parts/Top.svelte';
+  import Tour from './parts/Tour.svelte';
   import Tray from './parts/Tray.svelte';
   import Tree from './parts/Tree.svelte';
-  import { menuAtPointer, onKey } from './keys';
-  import { situation } from './model/view';
-  import { pageOf } from './model/resources';
   import { onPress } from './press';
+  import { runs } from './runs.svelte';
+  import { tasks } from './tasks.svelte';
 
   const view = $derived(cluster.view);
   const page = $derived(desk.route.page);
-  const hasTree = $derived(['resource', 'host', 'config', 'edit', 'new', 'guest'].includes(page));
+  const narrow = new MediaQuery('max-width: 1100px');
 
   api
     .session()
     .then(({ user }) => desk.begin(user))
     .catch(() => desk.leave());
 
-  // The outcome is that of now, whatever others change meanwhile.
+  $effect(() => {
+    const wanted = page;
+    if (desk.user) untrack(() => void lazy.load(wanted));
+  });
+
+  // The preview of the batch follows the cluster.
   const basis = $derived(view && desk.draft.proposals.length ? situation(view) : '');
   let planned = '';
   $effect(() => {
-    if (basis && planned) untrack(() => void desk.consider());
+    if (basis && planned) untrack(() => desk.preview.isApplying || void desk.preview.refresh());
     planned = basis;
+  });
+
+  $effect(() => {
+    if (view && runs.all.length) runs.advance(view, cluster.heardAt);
   });
 
   // Keyboard users continue in the content of a new page, not at the top of the document.
@@ -70,26 +77,13 @@
     if (!link || event.defaultPrevented || event.button || event.metaKey || event.ctrlKey || event.shiftKey) return;
     if (link.origin !== location.origin || link.target || link.hasAttribute('download')) return;
     event.preventDefault();
+    if (link.closest('dialog')) actions.close();
     desk.go(link.pathname + link.search + link.hash);
   }
 
   const title = $derived.by(() => {
-    const name = view?.about.cluster ?? 'Hafen';
-    const { route } = desk;
-    const heads: Partial<Record<typeof page, string | null | undefined>> = {
-      board: view && headline(view),
-      changes: 'Your changes',
-      history: 'History',
-      login: 'Log in',
-      config: 'Configuration',
-      new: 'Configuration',
-      create: 'New machine',
-      import: 'Import machines',
-      site: 'Site',
-      checks: 'Checks',
-      fix: 'Checks',
-    };
-    const head = route.page === 'fence' ? `Is ${route.name} off?` : 'name' in route ? route.name : heads[page];
+    const name = view ? `${view.about.cluster} – Hafen` : 'Hafen';
+    const head = page === 'board' ? view && headline(view) : titleOf(desk.route);
     const text = head ? `${head} – ${name}` : name;
     return cluster.isCutOff && desk.user ? `${duration(cluster.age / 1000)} old – ${text}` : text;
   });
@@ -101,52 +95,31 @@
 {#if page === 'login'}
   <Login />
 {:else if desk.user}
-  <a class="skip" href="#main" onclick={skip}>To the content</a>
-  <Top />
+  <a class="skip" href="#main" onclick={skip}>Skip to content</a>
+  <Top isNarrow={narrow.current} />
   {#if cluster.isCutOff}<CutOff />{/if}
-  <div class={['stage', { stale: cluster.isCutOff, 'with-tree': hasTree }]} inert={cluster.isCutOff}>
-    {#if view}
-      {#if hasTree}<Tree {view} />{/if}
-      <main id="main" tabindex="-1" bind:this={main}>
-        {#if desk.route.page === 'board'}
-          <Board {view} move={desk.route.move} />
-        {:else if desk.route.page === 'resource'}
-          {#key desk.route.name}<ResourcePage {view} name={pageOf(view, desk.route.name)} />{/key}
-        {:else if desk.route.page === 'host'}
-          {#key desk.route.name}<HostPage {view} name={desk.route.name} />{/key}
-        {:else if desk.route.page === 'fence'}
-          {#key desk.route.name}<Fence {view} name={desk.route.name} isDrill={desk.route.isDrill} />{/key}
-        {:else if page === 'changes'}
-          <Changes />
-        {:else if desk.route.page === 'history'}
-          <History {view} route={desk.route} />
-        {:else if desk.route.page === 'config' || desk.route.page === 'edit' || desk.route.page === 'new'}
-          {#key desk.route}<Config {view} route={desk.route} />{/key}
-        {:else if desk.route.page === 'guest'}
-          {#key desk.route.name}<Guest name={desk.route.name} />{/key}
-        {:else if desk.route.page === 'import'}
-          <Import given={desk.route.names} />
-        {:else if desk.route.page === 'fix'}
-          {#key desk.route}<HostFix fix={desk.route.fix} about={desk.route.about} />{/key}
-        {:else if page === 'create'}
-          <Create />
-        {:else if page === 'site'}
-          <Site {view} />
-        {:else if page === 'checks'}
-          <Checks {view} />
-        {:else}
-          <h1>There is no such page</h1>
-          <p><a href="/">To the board</a></p>
-        {/if}
+  <div class={['stage', { stale: cluster.isCutOff }]}>
+    {#if view && !narrow.current}<div class="side" inert={cluster.isCutOff}><Tree {view} /></div>{/if}
+    <div class="content">
+      {#if view}<Tour {view} />{/if}
+      <main id="main" tabindex="-1" inert={cluster.isCutOff} bind:this={main}>
+        {#if view}<Routes {view} />{:else}<Loading what="the cluster" />{/if}
       </main>
-    {:else}
-      <main id="main"><h1>Looking at the cluster …</h1></main>
-    {/if}
+    </div>
   </div>
   {#if page !== 'changes'}<Tray />{/if}
   <Foot />
-  {#if desk.menu && !cluster.isCutOff}<aside aria-label="Menu"><Menu {...desk.menu} /></aside>{/if}
-  {#if desk.dialog === 'find' && view && !cluster.isCutOff}<Find {view} />{/if}
+  {#if tasks.isDrawerOpen}<Drawer />{/if}
+  {#if view && !cluster.isCutOff}
+    {#if desk.menu}<aside aria-label="Menu">
+        {#key desk.menu}<Menu {...desk.menu} />{/key}
+      </aside>{/if}
+    {#if desk.dialog === 'find'}<Find {view} />{/if}
+    {#if desk.dialog === 'tree'}<SidePanel {view} />{/if}
+  {/if}
+  {#if view && actions.current}{#key actions.current}<ActionDialog action={actions.current} {view} />{/key}{/if}
   {#if desk.dialog === 'keys'}<Keys />{/if}
   {#if desk.offered.proposals.length}<Offer />{/if}
+{:else}
+  <main id="main"><Loading /></main>
 {/if}

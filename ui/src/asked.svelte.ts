@@ -17,6 +17,8 @@ export interface Asked<T> {
   /** The error as data, if the server sent one. */
   refusal?: Partial<Refusal> | undefined;
   isWaiting: boolean;
+  /** Sends the request again. */
+  retry: () => void;
 }
 
 /**
@@ -24,10 +26,16 @@ export interface Asked<T> {
  * `pauseMs` waits for the end of typing.
  */
 export function asked<Q, T>(question: () => Q | null, ask: (question: Q) => Promise<T>, pauseMs = 0): Asked<T> {
-  const state = $state<Asked<T>>({ value: undefined, error: '', isWaiting: true });
+  let attempt = $state(0);
+  const retry = () => {
+    state.error = '';
+    attempt += 1;
+  };
+  const state: Asked<T> = $state({ value: undefined, error: '', isWaiting: true, retry });
   const key = $derived(JSON.stringify(question()));
   let last: Promise<unknown> = Promise.resolve();
   $effect(() => {
+    void attempt;
     const now = key === 'null' ? null : untrack(question);
     let isCurrent = true;
     const answer = (value: T | undefined, error: string, refusal?: Partial<Refusal>) =>

@@ -1,20 +1,19 @@
 /** The cluster's state as this page has received it, and its age. */
 import { api, ApiError } from './api';
-import { passMinute, type Minutes } from './model/curve';
 import { sentence, withTimes } from './model/format';
 import { bringUpToDate, isKnown, type Difference } from './model/view';
+import type { TaskUpdate } from './model/task';
 import type { View } from './model/types';
+import { tasks } from './tasks.svelte';
 
-/** Without a sign of life for so long the foot says so. */
+/** Time without a heartbeat after which the footer warns. */
 const QUIET_MS = 3_000;
-/** And after so long the page is cut off. */
+/** Time without a heartbeat after which the page blocks all actions. */
 const CUT_OFF_MS = 10_000;
 const RETRY_MS = 1_000;
 
 class Cluster {
   view = $state<View | null>(null);
-  /** The CPU usage of the VMs in the last hour. */
-  hour = $state.raw<Record<string, Minutes>>({});
   /** The time, once a second. */
   now = $state(Date.now());
   /** The last time at which the view was known to be current. */
@@ -57,6 +56,7 @@ class Cluster {
     this.#stream = null;
     this.view = null;
     this.#last = '';
+    tasks.clear();
   }
 
   #open(): void {
@@ -71,10 +71,7 @@ class Cluster {
       if (this.view) bringUpToDate(this.view, JSON.parse(event.data) as Difference);
       this.#heard(event);
     });
-    stream.addEventListener('hour', (event) => (this.hour = JSON.parse(event.data) as Record<string, Minutes>));
-    stream.addEventListener('minute', (event) => {
-      this.hour = passMinute(this.hour, JSON.parse(event.data) as Record<string, number | null>);
-    });
+    stream.addEventListener('tasks', (event) => tasks.receive(JSON.parse(event.data) as TaskUpdate));
     stream.addEventListener('pulse', (event) => {
       const pulse = JSON.parse(event.data) as { now_ms: number; heard_ms: number; failure: string | null };
       this.failure = pulse.failure;

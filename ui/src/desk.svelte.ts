@@ -1,10 +1,15 @@
-/** The state of the page: its route, its user, and the pending changes. */
-import { api, ApiError } from './api';
+/** The state of the page: its route, its user, and the batch of changes. */
+import { actions } from './actions.svelte';
+import { api } from './api';
 import { cluster } from './cluster.svelte';
+import { evacuate, reboot, rebalance, shutDownCluster } from './hostActions';
+import { actionFor } from './model/action';
 import type { Item, Kind } from './model/menu';
 import { route, type Route } from './model/route';
-import { EMPTY, add, older, opposite, read, written, type Draft } from './model/tray';
-import type { AboutConsole, Conflict, Outcome, Proposal } from './model/types';
+import { EMPTY, add, older, read, written, type Draft } from './model/tray';
+import type { AboutConsole, Proposal } from './model/types';
+import { Preview } from './preview.svelte';
+import { runs } from './runs.svelte';
 
 const THEME = 'hafen-theme';
 const GIVEN = '#changes=';
@@ -14,26 +19,22 @@ class Desk {
   user = $state<string | null>(null);
   /** The last session ended without a log-out. */
   hasExpired = $state(false);
+  /** The batch. */
   draft = $state<Draft>(EMPTY);
   /** Changes that came with a link. Anybody can write one, so they count only once the user has taken them. */
   offered = $state<Draft>(EMPTY);
-  /** The preview of the changes. Missing while it is being computed. */
-  outcome = $state<Outcome | null>(null);
-  /** Why they cannot be applied, if so. */
-  obstacle = $state<string | null>(null);
-  /** The change that cannot be made. */
-  faulty = $state<number | null>(null);
-  conflicts = $state<Conflict[]>([]);
-  isApplying = $state(false);
-  /** The last try came to nothing, and the next may not. */
-  canRetry = $state(false);
-  /** The changes that were applied last. The next change clears them. */
-  applied = $state<{ words: string; left: string | null; undo: Proposal[] } | null>(null);
-  /** The consoles of other hosts, for when this one is gone. */
-  others = $state<AboutConsole['others']>([]);
+  readonly preview = new Preview(
+    () => this.draft,
+    () => this.leave(),
+  );
+  /** The run of the batch that was applied last. The next change clears it. */
+  run = $state<number | null>(null);
+  about = $state.raw<AboutConsole | null>(null);
   menu = $state<{ name: string; kind: Kind; x: number; y: number } | null>(null);
-  dialog = $state<'find' | 'keys' | null>(null);
-  #asked = 0;
+  dialog = $state<'find' | 'keys' | 'tree' | null>(null);
+  #aboutLoaded: Promise<void> = Promise.resolve();
+  /** The server's build of the pages when this one was loaded. */
+  #build: string | undefined;
 
   constructor() {
     addEventListener('popstate', () => (this.route = route(location.href)));
@@ -41,8 +42,7 @@ class Desk {
     addEventListener('storage', ({ key, newValue }) => {
       if (key !== this.#key()) return;
       this.draft = read(newValue);
-      this.applied = this.outcome = null;
-      void this.consider();
+      this.#changed();
     });
     const prefersDark = matchMedia('(prefers-color-scheme: dark)');
     const turn = () => this.#turn(localStorage.getItem(THEME) ?? (prefersDark.matches ? 'dark' : 'light'));
@@ -67,24 +67,40 @@ class Desk {
     this.#turn(theme);
   }
 
-  /** Somebody is logged in: the changes that they had in mind are there again. */
+  loadAbout(): void {
+    this.#aboutLoaded = api.about().then(
+      (about) => {
+        this.about = about;
+        this.#build ??= about.build;
+      },
+      () => undefined,
+    );
+  }
+
+  /** Whether the server was updated since this page was loaded. An update ends the session, so each log-in checks it. */
+  async isOutdated(): Promise<boolean> {
+    await this.#aboutLoaded;
+    return this.about?.build !== this.#build;
+  }
+
+  /** Begins a session, and restores the user's batch. */
   begin(user: string): void {
     this.user = user;
     this.draft = read(localStorage.getItem(this.#key()));
     this.offered = this.#handedOver();
-    api
-      .about()
-      .then((about) => (this.others = about.others))
-      .catch(() => undefined);
+    this.loadAbout();
     cluster.listen(() => this.leave());
-    void this.consider();
+    this.#changed();
   }
 
   /** The session is over. */
   leave(): void {
     cluster.stop();
     if (this.user) this.hasExpired = true;
-    this.user = this.applied = this.outcome = this.obstacle = null;
+    this.user = this.run = null;
+    this.preview.reset();
+    actions.close();
+    runs.all = [];
     const here = location.pathname + location.search + location.hash;
     if (this.route.page !== 'login') this.go(`/login?next=${encodeURIComponent(here)}`, true);
   }
@@ -126,12 +142,12 @@ class Desk {
     else localStorage.removeItem(this.#key());
   }
 
-  /** Puts changes to the others. */
+  /** Adds changes to the batch. */
   propose(...added: Proposal[]): void {
     this.#set(add(this.draft.proposals, ...added));
   }
 
-  /** The same for a change that was thought of with an earlier version: what others have changed since is not overwritten. */
+  /** Adds changes that are based on an earlier version, so that later changes to the same objects are conflicts. */
   proposeSince(version: string, ...added: Proposal[]): void {
     this.draft = { ...this.draft, since: older(this.draft.since, version) };
     this.propose(...added);
@@ -141,12 +157,17 @@ class Desk {
     this.#set(this.draft.proposals.map((one) => (one === old ? other : one)));
   }
 
-  /** Does what an item of a menu says. */
-  choose({ why, proposal, href }: Item): void {
+  /** Opens the dialog or the page of a menu item. */
+  choose({ why, action, proposal, command, href }: Item): void {
     if (why) return;
-    this.menu = null;
-    if (proposal) this.propose(proposal);
-    if (href) this.go(href);
+    this.menu = this.dialog = null;
+    const chosen = action ?? (proposal && actionFor(proposal));
+    if (chosen) actions.open(chosen);
+    else if (command?.name === 'evacuate') evacuate(command.host);
+    else if (command?.name === 'reboot') reboot(command.host);
+    else if (command?.name === 'rebalance') rebalance();
+    else if (command?.name === 'shut-down-cluster' && cluster.view) shutDownCluster(cluster.view);
+    else if (href) this.go(href);
   }
 
   withdraw(...gone: Proposal[]): void {
@@ -156,70 +177,32 @@ class Desk {
   #set(proposals: Proposal[]): void {
     const since = this.draft.since ?? cluster.view?.about.version ?? null;
     this.draft = proposals.length ? { ...this.draft, proposals, since } : EMPTY;
-    this.applied = this.outcome = null;
-    this.conflicts = [];
-    this.faulty = null;
     this.#keep();
-    void this.consider();
+    this.#changed();
   }
 
-  /** Lets these changes win over those of another user to the same object. */
+  #changed(): void {
+    if (this.draft.proposals.length) this.run = null;
+    this.preview.reset();
+    void this.preview.refresh();
+  }
+
+  /** Lets the batch overwrite another change to the same object. */
   settle(id: string): void {
     this.draft = { ...this.draft, settled: [...this.draft.settled, id] };
     this.#keep();
-    void this.consider();
+    this.#changed();
   }
 
-  /** Asks what the changes would lead to now. */
-  async consider(): Promise<void> {
-    const asked = ++this.#asked;
+  async applyBatch(): Promise<void> {
     const { proposals } = this.draft;
-    if (proposals.length === 0) {
-      this.#take(null, null);
-      return;
-    }
-    try {
-      const outcome = await api.consider(this.draft);
-      if (asked === this.#asked) this.#take(outcome, null);
-    } catch (error) {
-      if (asked === this.#asked) this.#take(null, error);
-    }
-  }
-
-  #take(outcome: Outcome | null, error: unknown): void {
-    if (error instanceof ApiError && error.status === 401) return this.leave();
-    const refusal = error instanceof ApiError ? error.refusal : {};
-    // A host that is busy or briefly away has not refused, so the last preview stays valid.
-    this.canRetry = error instanceof ApiError && [0, 502, 503, 504].includes(error.status);
-    if (!this.canRetry) this.outcome = outcome ?? refusal.outcome ?? null;
-    this.obstacle = error instanceof Error ? error.message : null;
-    this.faulty = refusal.proposal ?? null;
-    this.conflicts = refusal.conflicts ?? [];
-  }
-
-  /** Makes the changes. `stops`: how many resources they stop, in the words of who applies them. */
-  async apply(stops?: number, force = false): Promise<void> {
-    const { outcome, draft } = this;
-    if (!outcome || this.isApplying || cluster.isCutOff) return;
-    this.isApplying = true;
-    try {
-      const confirmed = stops === undefined ? {} : { stops };
-      const { version, left, outcome: made } = await api.apply({ ...draft, seen: outcome.seen, force, ...confirmed });
-      // Keep the changes that were added meanwhile.
-      const rest = this.draft.proposals.filter((one) => !draft.proposals.includes(one));
-      this.#set(rest);
-      this.applied = {
-        words: made.changes.map((one) => one.words).join(' · '),
-        left: left ?? null,
-        undo: opposite(draft.proposals, made, version),
-      };
-    } catch (error) {
-      this.#take(null, error);
-      // The outcome has changed, so the user must review it again.
-      if (error instanceof ApiError && error.refusal.kind === 'outcome') void this.consider();
-    } finally {
-      this.isApplying = false;
-    }
+    const title = this.preview.outcome?.changes.map((one) => one.words).join(' · ') ?? '';
+    const accepted = await this.preview.apply();
+    if (!accepted) return;
+    // Keep the changes that another tab has added meanwhile.
+    const applied = proposals.map((one) => JSON.stringify(one));
+    this.#set(this.draft.proposals.filter((one) => !applied.includes(JSON.stringify(one))));
+    this.run = runs.begin(title, accepted);
   }
 }
 

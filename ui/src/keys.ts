@@ -1,22 +1,26 @@
 /** Keys that work everywhere. Those of a row are letters on the row that has the focus. */
 import { tick } from 'svelte';
 
+import { actions } from './actions.svelte';
 import { desk } from './desk.svelte';
 import { toConsole, toEdit, toMove, toResource } from './model/route';
 import { selection } from './selection.svelte';
+import { tasks } from './tasks.svelte';
 
 export const KEYS: readonly [string, string][] = [
-  ['Ctrl K', 'find or do'],
-  ['W', 'why is it here'],
-  ['C', 'its console'],
-  ['M', 'move: ← → choose the host, Enter takes it, Esc leaves it'],
-  ['E', 'edit it'],
-  ['Space', 'select it; with Shift, all from the last one to it'],
-  ['Shift F10', 'all that can be done with it'],
-  ['!', 'the next thing that is wrong'],
-  ['A', 'apply your change; several are shown first'],
-  ['/', 'filter'],
-  ['?', 'this list'],
+  ['Ctrl K', 'Search for a VM, a page or an action'],
+  ['W', 'Show the placement of the focused VM'],
+  ['C', 'Open its console'],
+  ['M', 'Migrate it'],
+  ['E', 'Edit it'],
+  ['Space', 'Select it. With Shift, select a range'],
+  ['Shift F10', 'Open its menu'],
+  ['Ctrl Enter', 'Run the action of a dialog, or apply the batch'],
+  ['!', 'Go to the next problem'],
+  ['A', 'Review the batch'],
+  ['T', 'Show or hide the tasks'],
+  ['/', 'Filter'],
+  ['?', 'Show this list'],
 ];
 
 const LETTERS = 'hafen-letters';
@@ -37,6 +41,8 @@ export function openMenu(row: HTMLElement, at?: { x: number; y: number }): void 
   const { name, kind } = row.dataset;
   if (!name || (kind !== 'machine' && kind !== 'resource' && kind !== 'host')) return;
   const box = row.getBoundingClientRect();
+  // The tree of a phone is a modal dialog, which would cover the menu.
+  desk.dialog = null;
   desk.menu = { name, kind, x: at?.x ?? box.left + 24, y: at?.y ?? box.bottom };
 }
 
@@ -67,7 +73,7 @@ export function onKey(event: KeyboardEvent): void {
   const isCommand = event.ctrlKey || event.metaKey;
   if (isCommand && event.key.toLowerCase() === 'k') {
     event.preventDefault();
-    desk.dialog = desk.dialog === 'find' ? null : 'find';
+    if (!actions.current) desk.dialog = desk.dialog === 'find' ? null : 'find';
     return;
   }
   if (event.key === 'Escape') desk.menu = null;
@@ -92,18 +98,27 @@ export function onKey(event: KeyboardEvent): void {
 }
 
 const ROW_KEYS: Record<string, (name: string) => void> = {
-  w: (name) => desk.go(toResource(name)),
+  w: (name) => desk.go(toResource(name, 'placement')),
   c: (name) => desk.go(toConsole(name)),
   e: (name) => desk.go(toEdit(name)),
-  m: (name) => desk.go(toMove(...selection.with(name))),
+  // The Overview shows the answers in its host columns.
+  m: (name) =>
+    desk.route.page === 'board'
+      ? desk.go(toMove(...selection.with(name)))
+      : actions.open({ kind: 'migrate', vms: [name] }),
 };
 
 const PAGE_KEYS: Record<string, (name: string) => void> = {
   '?': () => (desk.dialog = 'keys'),
   a: () => desk.draft.proposals.length && desk.go('/changes'),
-  '/': () => document.querySelector<HTMLElement>('input[type=search]')?.focus(),
+  t: () => (tasks.isDrawerOpen = !tasks.isDrawerOpen),
+  '/': () =>
+    (
+      document.querySelector<HTMLElement>('main input[type=search]') ??
+      document.querySelector<HTMLElement>('.tree input')
+    )?.focus(),
   '!': () => {
-    const wrong = [...document.querySelectorAll<HTMLElement>('.wrong li, .vm.down')];
+    const wrong = [...document.querySelectorAll<HTMLElement>('.wrong li, .problems li, .vm.down')];
     const at = wrong.findIndex((one) => one.contains(document.activeElement));
     const next = wrong[(at + 1) % wrong.length];
     (next?.querySelector<HTMLElement>('a, button') ?? next)?.focus();

@@ -4,6 +4,7 @@ import { test } from 'node:test';
 
 import {
   arrives,
+  dialog,
   faults,
   hafen,
   heading,
@@ -25,7 +26,7 @@ const hasFocus = (element) => element.evaluate((one) => one === document.activeE
 
 /** Presses a key until an element has the focus. */
 async function reach(element, key = 'Tab') {
-  for (let presses = 0; presses < 80; presses += 1) {
+  for (let presses = 0; presses < 120; presses += 1) {
     if (await hasFocus(element)) return;
     await keyboard.press(key);
   }
@@ -42,7 +43,15 @@ async function command(text) {
   await keyboard.type(`${text}\n`);
 }
 
-const toBoard = () => use(page.getByRole('link', { name: 'Board', exact: true }));
+const toOverview = () => use(page.getByRole('link', { name: 'Overview', exact: true }));
+const inDialog = (name) => dialog(page).getByRole('button', { name, exact: true });
+
+/** Runs the action of the open dialog, and waits for its success. */
+async function run(verb) {
+  await inDialog(verb).and(page.locator(':enabled')).waitFor();
+  await use(inDialog(verb));
+  await dialog(page).getByText('Completed').waitFor();
+}
 
 test('log in, and skip to the content', async () => {
   await page.goto(`${url}/`);
@@ -50,40 +59,48 @@ test('log in, and skip to the content', async () => {
   await keyboard.type('demo');
   await keyboard.press('Tab');
   await keyboard.type(`${password}\n`);
-  await heading(page, 'All 3 VMs run');
-  await use(page.getByRole('link', { name: 'To the content' }));
+  await heading(page, 'All 3 VMs are running');
+  await use(page.getByRole('link', { name: 'Skip to content' }));
   assert.ok(await hasFocus(page.getByRole('main')));
 });
 
-test('move a machine, and undo it', async () => {
+test('migrate a VM, and undo it', async () => {
   const from = await hostOf(page, 'vm1');
   await reach(row(page, 'vm1'));
   await keyboard.press('m');
   await page.locator('.host.may.over').waitFor();
   await keyboard.press('ArrowRight');
-  await page.locator('.host.over').getByText('Yes, live').waitFor();
+  await page.locator('.host.over').getByText('Live migration possible').waitFor();
   const to = await page.locator('.host.over').getAttribute('data-host');
   await keyboard.press('Enter');
-  await button(/^Apply/).waitFor();
-  assert.ok(await hasFocus(row(page, 'vm1')), 'the focus is back on the machine');
-  await keyboard.press('a');
+  await inDialog('Migrate').waitFor();
+  await keyboard.press('Escape');
+  assert.ok(await hasFocus(row(page, 'vm1')), 'the focus is back on the VM');
+  await command(`migrate vm1 to ${to}`);
+  await run('Migrate');
   await arrives(page, 'vm1', to);
-  await use(button('Undo…'));
-  await use(button(/^Apply/));
+  await use(inDialog('Undo…'), 'Shift+Tab');
+  await run('Undo');
   await arrives(page, 'vm1', from);
+  assert.ok(await hasFocus(inDialog('Close')));
+  await keyboard.press('Enter');
 });
 
-test('stop a machine by Ctrl K, and start it by its menu', async () => {
+test('shut a VM down by Ctrl K, and start it by its menu', async () => {
   await command('stop vm2');
-  await page.getByText('One that runs is interrupted.').waitFor();
+  await page.getByText('vm2 will be stopped.').waitFor();
   await keyboard.press('Control+Enter');
-  await heading(page, /^Applied$/);
-  await toBoard();
-  await reach(row(page.getByRole('region', { name: 'On no host' }), 'vm2'));
+  await dialog(page).getByText('Completed').waitFor();
+  await keyboard.press('Escape');
+  await reach(row(page.getByRole('region', { name: 'Not on a host' }), 'vm2'));
   await keyboard.press('Shift+F10');
-  await use(page.getByRole('menuitem', { name: 'Start', exact: true }), 'ArrowDown');
-  await use(button(/^Apply/));
-  await heading(page, 'All 3 VMs run');
+  await use(page.getByRole('menuitem', { name: 'Start…', exact: true }), 'ArrowDown');
+  await run('Start');
+  await keyboard.press('Escape');
+  await heading(page, 'All 3 VMs are running');
+  await keyboard.press('t');
+  await page.locator('.drawer li', { hasText: 'Start vm2' }).getByText('Completed').waitFor();
+  await keyboard.press('t');
 });
 
 test('a menu gives the focus back, and its letters work', async () => {
@@ -94,27 +111,30 @@ test('a menu gives the focus back, and its letters work', async () => {
   assert.ok(await hasFocus(row(page, 'vm3')));
   await keyboard.press('Shift+F10');
   await keyboard.press('w');
-  await heading(page, /vm3 runs on/);
-  await use(page.getByLabel('Score on host1'));
-  await page.locator('.score[open]').waitFor();
+  await heading(page, 'vm3');
+  assert.equal(page.url(), `${url}/vm/vm3/placement`);
 });
 
-test("a machine's console does not trap the keyboard", async () => {
-  await use(page.getByRole('link', { name: 'Console' }), 'Shift+Tab');
+test("a VM's console does not trap the keyboard", async () => {
+  await use(page.getByRole('link', { name: 'Console' }).first());
   const frame = page.frameLocator('#console iframe');
   await frame.getByText('HB name=vm3').first().waitFor();
   await reach(frame.locator('.xterm textarea'));
-  await reach(page.getByRole('link', { name: 'Board', exact: true }), 'Shift+Tab');
+  await reach(page.getByRole('link', { name: 'Overview', exact: true }), 'Shift+Tab');
   await keyboard.press('Enter');
 });
 
 test('resolve a conflict', async () => {
   await command('stop vm3');
-  await heading(page, /One change/);
+  await page.getByText('vm3 will be stopped.').waitFor();
+  await use(inDialog('Add to batch'));
+  await keyboard.press('a');
+  await heading(page, 'Batch');
   hafen('crm', 'resource', 'meta', 'vm3', 'set', 'priority', '7');
-  await use(button('Leave it so'));
-  await heading(page, 'There are no changes');
-  await toBoard();
+  await page.getByText('vm3 was changed meanwhile').waitFor();
+  await use(button('Keep theirs'));
+  await page.getByText('The batch is empty.').waitFor();
+  await toOverview();
 });
 
 test('letters can be switched off', async () => {
@@ -128,14 +148,16 @@ test('letters can be switched off', async () => {
   await reach(row(page, 'vm1'));
   await keyboard.press('w');
   assert.equal(page.url(), `${url}/`);
-  await use(button('Keys'));
+  await use(button('Account'), 'Shift+Tab');
+  await use(button('Keyboard shortcuts'));
   await toggle();
 });
 
-test('a long press opens the same menu as a right click, and taps move the machine', async () => {
+test('a long press opens the same menu as a right click, and taps migrate the VM', async () => {
   const phone = await open(PHONE);
   await logIn(phone);
-  await phone.getByText('Any one host may fail').waitFor();
+  await phone.getByText('Protected against the failure of one host').first().waitFor();
+  await row(phone, 'vm1').scrollIntoViewIfNeeded();
   const screen = await phone.context().newCDPSession(phone);
   const touch = (type, ...touchPoints) => screen.send('Input.dispatchTouchEvent', { type, touchPoints });
   // As on iOS, where a long press is no `contextmenu` event.
@@ -149,12 +171,12 @@ test('a long press opens the same menu as a right click, and taps move the machi
   assert.deepEqual(await items(phone), await items(page));
   await keyboard.press('Escape');
 
-  await phone.getByRole('menuitem', { name: 'Move…' }).tap();
-  const target = phone.locator('.host.may').first();
-  const to = await target.getAttribute('data-host');
-  await target.getByText('Yes, live').waitFor();
-  await target.getByRole('button', { name: 'Move it here' }).tap();
-  await phone.getByRole('button', { name: /^Apply/ }).tap();
+  await phone.getByRole('menuitem', { name: 'Migrate…' }).tap();
+  const target = dialog(phone).locator('label:has(input:enabled)').last();
+  const to = await target.locator('b').innerText();
+  await target.tap();
+  await dialog(phone).locator('.outcome li', { hasText: 'Live migration' }).getByText(`to ${to}`).waitFor();
+  await dialog(phone).getByRole('button', { name: 'Migrate', exact: true }).tap();
   await arrives(phone, 'vm1', to);
   await phone.close();
 });
@@ -163,24 +185,28 @@ test('say that a lost host is off, and log out', async () => {
   const host = await loseHost(page);
   const name = await page.locator(`.host[data-host=${host}] .vm`).first().getAttribute('data-name');
   await page.goto(`${url}/vm/${name}`);
-  await page.getByText(`It may still run on ${host}.`).waitFor();
-  await page.getByRole('link', { name: `${host} is off`, exact: true }).waitFor();
+  await page.getByText(`${name} may still be running on ${host}.`).first().waitFor();
+  await page
+    .getByRole('link', { name: `Is ${host} off?` })
+    .first()
+    .waitFor();
   await page.goto(url);
   await page.getByRole('link', { name: `Is ${host} off?` }).waitFor();
   await use(page.getByRole('link', { name: `Is ${host} off?` }), '!');
   await page
-    .getByText(/^starts on/)
+    .getByText(/^Restarts on/)
     .first()
     .waitFor();
-  await reach(page.getByLabel('I pulled its plugs'));
+  await reach(page.getByLabel('I switched it off by its management card'));
   await keyboard.press('Space');
   await reach(page.getByLabel("Type the host's name"));
   await keyboard.type(`${host}\n`);
   assert.ok(await button(`${host} is off`).isEnabled(), 'Enter in the field does not confirm');
   await use(button(`${host} is off`));
-  await use(page.getByRole('link', { name: 'To the board' }));
-  await heading(page, 'All 3 VMs run');
-  await use(button('log out'));
+  await use(page.getByRole('link', { name: 'Go to the Overview' }));
+  await heading(page, 'All 3 VMs are running');
+  await use(button('Account'), 'Shift+Tab');
+  await use(button('Log out'));
   await button('Log in').waitFor();
   assert.deepEqual(faults, []);
 });

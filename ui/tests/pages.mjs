@@ -8,7 +8,7 @@ import { after } from 'node:test';
 import { AxeBuilder } from '@axe-core/playwright';
 import { chromium } from 'playwright-core';
 
-const { CONSOLE_URL, CONSOLE_PASSWORD, HAFEN, HAFEN_LAB, CHROMIUM, PATH } = process.env;
+const { CONSOLE_URL, CONSOLE_PASSWORD, HAFEN, HAFEN_LAB, CHROMIUM, PAGES, PATH } = process.env;
 const QUIET = ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking'];
 const WCAG = ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa', 'wcag22aa', 'best-practice'];
 
@@ -23,13 +23,49 @@ after(() => browser.close());
 
 export const hafen = (...words) => execFileSync(HAFEN, words, { encoding: 'utf8', env: { ...process.env, HAFEN_LAB } });
 
+/** Answers a request for a document or an asset from the folder PAGES. Documents keep the server's headers. */
+async function fromFolder(route) {
+  const { pathname } = new URL(route.request().url());
+  if (pathname.startsWith('/assets/')) {
+    const path = join(PAGES, pathname);
+    return route.fulfill(existsSync(path) ? { path } : { status: 404 });
+  }
+  if (route.request().resourceType() !== 'document') return route.fallback();
+  const response = await route.fetch().catch(() => null);
+  if (!response) return route.abort();
+  const kept = Object.entries(response.headers()).filter(([name]) => !/^(content-(length|encoding)|etag)$/.test(name));
+  const path = join(PAGES, pathname === '/console.html' ? pathname : 'index.html');
+  return route.fulfill({ path, headers: Object.fromEntries(kept) });
+}
+
+/** Opens a page in a browser context of its own. With PAGES=FOLDER, the pages come from that build instead of the program. */
 export async function open(options = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
+  await context.addInitScript(() => {
+    if (location.origin !== 'null' && !localStorage.getItem('hafen-tour')) localStorage.setItem('hafen-tour', 'closed');
+  });
+  if (PAGES) await context.route(({ pathname }) => !/^\/(api|manual|metrics|healthz)\b/.test(pathname), fromFolder);
   const opened = await context.newPage();
-  opened.setDefaultTimeout(60_000);
+  opened.setDefaultTimeout(Number(process.env.WAIT_MS ?? 60_000));
   opened.on('pageerror', (error) => faults.push(error.message));
   opened.on('console', (message) => message.text().includes('Content Security') && faults.push(message.text()));
   return opened;
+}
+
+/** The dialog of an action, and the drawer of tasks. */
+export const dialog = (where) => where.locator('dialog.action');
+export const drawer = (where) => where.getByRole('complementary', { name: 'Tasks' });
+
+/** Runs the action whose dialog is open, waits for its success, and closes the dialog. */
+export async function confirm(where, verb) {
+  await dialog(where).getByRole('button', { name: verb, exact: true }).click();
+  await dialog(where).locator('.run[data-ended=true]').waitFor();
+  assert.match(await dialog(where).locator('div.run').innerText(), /^Completed/);
+  await dialog(where).getByRole('button', { name: 'Close', exact: true }).click();
+}
+
+export async function addToBatch(where) {
+  await dialog(where).getByRole('button', { name: 'Add to batch' }).click();
 }
 
 export const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };

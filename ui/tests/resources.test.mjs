@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { faults, hafen, heading, logIn, open, url } from './pages.mjs';
+import { dialog, faults, hafen, heading, logIn, open, url } from './pages.mjs';
 
 function crm(line) {
   hafen('crm', ...line.split(' '));
@@ -26,28 +26,29 @@ const page = await open();
 await logIn(page);
 const host = (name) => page.locator(`.host[data-host=${name}]`);
 
-/** Types a command, expects texts in its preview, and discards it. */
+/** Types a command, expects texts in its preview, and cancels it. */
 async function previews(command, ...texts) {
+  await page.getByRole('navigation', { name: 'Tree' }).waitFor();
   await page.keyboard.press('Control+k');
   await page.keyboard.type(`${command}\n`);
-  for (const text of texts) await page.locator('.outcome').getByText(text).waitFor();
-  await page.getByRole('button', { name: 'Discard all' }).click();
+  for (const text of texts) await dialog(page).locator('.outcome').getByText(text).first().waitFor();
+  await dialog(page).getByRole('button', { name: 'Cancel' }).click();
 }
 
-test('the board counts other resources, and a group may follow a promotion', async () => {
+test('the Overview counts other resources, and a group may follow a promotion', async () => {
   await host('host1')
     .getByText(/other resources, 1 promoted/)
     .waitFor();
   await page.goto(`${url}/?move=shop`);
-  await host('host2').getByText('Yes, but it is stopped meanwhile').waitFor();
-  await host('host3').getByText('No', { exact: true }).waitFor();
+  await host('host2').getByText('Possible with a restart').waitFor();
+  await host('host3').getByText('Not eligible').waitFor();
 });
 
 test('previews name dropped constraints and new risks, and no risk for what is stopped', async () => {
   await previews('move shop to host2', 'drops the existing constraint cli-prefer-shop');
-  await previews('stop shop', 'Any one host may then fail');
-  await previews('standby host2', /If host1 fails then, .*files would not start again/);
-  await previews('maintenance host1', /reduces protection|would not start again/);
+  await previews('stop shop', 'Still protected against the failure of one host');
+  await previews('set standby host2', /If host1 fails afterwards, .*files cannot restart/);
+  await previews('maintenance host1', /reduces protection|cannot restart/);
 });
 
 test('an instance shows the rules and events of its clone, and cannot be stopped alone', async () => {
@@ -60,14 +61,16 @@ test('an instance shows the rules and events of its clone, and cannot be stopped
   await page.getByRole('button', { name: 'More' }).click();
   assert.ok(await page.getByRole('menuitem', { name: 'Stop…' }).isDisabled());
   await page.goto(`${url}/resource/disk`);
-  await heading(page, /^disks runs on/);
+  await heading(page, 'disks');
+  await page.locator('.where').getByText('Running on').waitFor();
 });
 
 test('maintenance is named as the reason, and has a button to end it', async () => {
   crm('node maintenance host1');
   await page.goto(`${url}/?move=shop`);
   await host('host2').getByText('in maintenance').waitFor();
-  await page.getByRole('button', { name: 'End maintenance' }).waitFor();
+  await page.goto(url);
+  await page.locator('.problems').getByRole('button', { name: 'Resume HA…' }).waitFor();
   await previews('stop shop', 'takes effect when that ends');
 });
 

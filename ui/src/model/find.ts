@@ -1,94 +1,158 @@
-/** The objects and actions of the search field. */
-import { menu, type Kind } from './menu';
-import { TABS, toFence, toHost, toImport, toNew, toResource } from './route';
+/** The search for objects, pages and actions. It also knows the words of Proxmox and VMware. */
+import { menu, type Item, type Kind } from './menu';
+import { ADMINISTRATION_PAGES, MAIN_PAGES } from './pages';
+import { TABS, toFence, toHost, toImport, toNew, toResource, type Tab } from './route';
 import { NEW, type New } from './seeds';
-import type { Proposal, View } from './types';
+import type { View } from './types';
 
-export interface Found {
-  label: string;
+export interface Found extends Item {
   hint: string;
-  /** The page that it leads to, */
-  href: string;
-  /** and the change that it puts to the others. */
-  proposal?: Proposal;
+  /** The VM, host or resource that it is about. Any part of this name matches. */
+  name?: string;
+  /** Whether it opens the task drawer. */
+  opensTasks?: true;
 }
 
-const SHOWN_MAXIMUM = 9;
+const SHOWN_MAXIMUM = 10;
 
-/** The actions that the menu of a row allows now. */
-function commands(view: View, kind: Kind, name: string): Found[] {
-  const allowed = menu(view, kind, name)
-    .flat()
-    .filter(({ why }) => !why);
-  return allowed.map(({ label, href = '/changes', proposal }) => ({
-    label: `${name}: ${label}`,
-    hint: 'do',
-    href,
-    ...(proposal && { proposal }),
-  }));
+const TAB_KEYWORDS: Record<Tab, string> = {
+  resources: 'services groups clones',
+  rules: 'affinity anti-affinity constraints colocation location order drs ha groups',
+  fencing: 'fence devices stonith ipmi watchdog',
+  cluster: 'options properties stickiness',
+  rights: 'acl rights',
+  text: 'crm cib',
+};
+
+/** Features that users of other products look for, and that Hafen does not have. */
+const MISSING = [
+  {
+    keywords: 'snapshots',
+    text: "Hafen does not manage snapshots. You can take them with virsh on the VM's host.",
+    manual: '/manual/tasks/vms.html#snapshots-block-jobs-and-backups',
+  },
+  {
+    keywords: 'backups vzdump restore',
+    text: 'Hafen does not back up the disks of VMs. Use a backup tool of your own.',
+    manual: '/manual/tasks/backup.html#a-vm',
+  },
+  { keywords: 'templates', text: 'Hafen has no VM templates. Clone a VM instead.', manual: '/manual/tasks/vms.html' },
+];
+
+const wordsOf = (text: string) => text.toLowerCase().split(/\s+/).filter(Boolean);
+
+/** Whether each word begins a word of the entry, or is a part of its name. So `start` does not match Restart. */
+function matches({ label, hint, keywords = '', name = '' }: Found, words: readonly string[]): boolean {
+  const text = ` ${label} ${hint} ${keywords}`.toLowerCase().replace(/[(]/g, ' ');
+  return words.every((word) => text.includes(` ${word}`) || name.toLowerCase().includes(word));
 }
 
-/** `move wiki to host3`, typed in full. */
+/** Returns the answer to a search for a feature that Hafen does not have. */
+export function missingFeature(text: string): { text: string; manual: string } | undefined {
+  const words = wordsOf(text).filter((word) => word.length >= 5);
+  return MISSING.find(({ keywords }) => words.some((word) => ` ${keywords}`.includes(` ${word}`)));
+}
+
+/** Returns the action for a whole command, such as `migrate wiki to host3`. */
 function typedMove(view: View, text: string): Found[] {
-  const [, resource = '', host = ''] = /^(?:move|migrate) +(\S+) +(?:to +)?(\S+)$/i.exec(text.trim()) ?? [];
-  if (!(host in view.hosts) || !(resource in view.machines || resource in view.resources)) return [];
+  const [, vm = '', host = ''] = /^(?:move|migrate|vmotion) +(\S+) +(?:to +)?(\S+)$/i.exec(text.trim()) ?? [];
+  if (!(host in view.hosts) || !(vm in view.machines || vm in view.resources)) return [];
+  return [{ label: `Migrate ${vm} to ${host}…`, hint: 'Action', action: { kind: 'migrate', vms: [vm], host } }];
+}
+
+function objects(view: View): (Found & { name: string; kind: Kind })[] {
+  const object = (kind: Kind, name: string, hint: string, href: string, keywords = '') => ({
+    kind,
+    name,
+    label: name,
+    hint,
+    href,
+    keywords,
+  });
   return [
-    {
-      label: `Move ${resource} to ${host}…`,
-      hint: 'do',
-      href: '/changes',
-      proposal: { change: 'move', resource, host },
-    },
+    ...Object.entries(view.machines).map(([name, vm]) =>
+      object(
+        'machine',
+        name,
+        vm.hosts.length ? `VM on ${vm.hosts.join(', ')}` : `VM, ${vm.state}`,
+        toResource(name),
+        vm.tags?.join(' '),
+      ),
+    ),
+    ...Object.keys(view.hosts).map((name) => object('host', name, 'Host', toHost(name), 'node hypervisor esxi')),
+    ...Object.keys(view.resources).map((name) => object('resource', name, 'Resource', toResource(name))),
   ];
 }
 
-function all(view: View): Found[] {
-  const asked = view.problems.flatMap((problem) => problem.asks_about ?? []);
-  const machines = Object.entries(view.machines);
-  const hosts = Object.keys(view.hosts);
+function clusterMaintenance(isOn: boolean): Found {
+  const verb = isOn ? 'Pause HA' : 'Resume HA';
+  const title = `${verb} for the cluster`;
+  const proposals = [{ change: 'configure' as const, text: `property maintenance-mode=${isOn}`, replaces: [] }];
+  const action = { kind: 'proposals' as const, title, verb, proposals };
+  return { label: `${title}…`, hint: 'Action', keywords: `${isOn ? 'begin' : 'end'} maintenance mode`, action };
+}
+
+function pages(): Found[] {
+  const page = (label: string, href: string, keywords: string): Found => ({ label, href, keywords, hint: 'Page' });
   return [
-    ...[...new Set(asked)].map((host) => ({ label: `Is ${host} off?`, hint: 'task', href: toFence(host) })),
-    ...machines.map(([name, machine]) => ({
-      label: name,
-      hint: machine.hosts.length ? `on ${machine.hosts.join(', ')}` : machine.state,
-      href: toResource(name),
-    })),
-    ...hosts.map((name) => ({ label: name, hint: 'host', href: toHost(name) })),
-    ...Object.keys(view.resources).map((name) => ({ label: name, hint: 'resource', href: toResource(name) })),
-    ...machines.flatMap(([name]) => commands(view, 'machine', name)),
-    ...hosts.flatMap((name) => commands(view, 'host', name)),
-    ...Object.keys(view.resources).flatMap((name) => commands(view, 'resource', name)),
-    { label: 'New machine', hint: 'create vm', href: '/machines/new' },
-    { label: 'Import machines', hint: 'vm', href: toImport() },
-    ...Object.entries(NEW).map(([kind, [label]]) => ({ label, hint: `new ${kind}`, href: toNew(kind as New) })),
-    ...Object.entries(TABS).map(([tab, label]) => ({ label, hint: 'configuration', href: `/config/${tab}` })),
-    ...['true', 'false'].map((value) => ({
-      label: `${value === 'true' ? 'Begin' : 'End'} maintenance mode of the cluster`,
-      hint: 'do',
-      href: '/changes',
-      proposal: { change: 'configure' as const, text: `property maintenance-mode=${value}`, replaces: [] },
-    })),
-    { label: 'Networks and storage', hint: 'site', href: '/site' },
-    { label: 'Would we survive a failure?', hint: 'checks, capacity', href: '/checks' },
-    { label: 'Undo a change', hint: 'history', href: '/history' },
-    { label: 'Your changes', hint: 'page', href: '/changes' },
-    { label: 'What happened last night?', hint: 'history', href: '/history' },
+    ...[...MAIN_PAGES, ...ADMINISTRATION_PAGES].map(({ label, href, keywords }) => page(label, href, keywords)),
+    { label: 'Tasks', hint: 'Drawer', keywords: 'log logs recent jobs progress cancel', opensTasks: true },
+    { label: 'Rebalance VMs…', hint: 'Action', keywords: 'drs balance load', command: { name: 'rebalance' } },
+    page('All VMs', '/?view=list', 'list inventory virtual machines'),
+    page('New VM', '/vms/new', 'create add virtual machine'),
+    page('Import VMs', toImport(), 'libvirt existing'),
+    page('Batch', '/changes', 'pending changes'),
+    ...Object.entries(TABS).map(([tab, label]) =>
+      page(label, `/config/${tab}`, `configuration ${TAB_KEYWORDS[tab as Tab]}`),
+    ),
+    ...Object.entries(NEW).map(([kind, [label]]) => page(label, toNew(kind as New), `new add ${kind}`)),
   ];
 }
 
-/** All words must occur; what begins with the first one comes first. */
+/** Returns the entries that match all words. Names and labels that begin with the first word come first. */
 export function find(view: View, text: string): Found[] {
-  const words = text
-    .toLowerCase()
-    .replace(/^migrate /, 'move ')
-    .split(/\s+/)
-    .filter(Boolean);
-  const searchText = (one: Found) => `${one.label} ${one.hint}`.toLowerCase();
-  // `start` must not match Restart, nor `manage` Unmanage.
-  const has = (one: Found, word: string) =>
-    searchText(one).includes(one.proposal && ['start', 'manage'].includes(word) ? ` ${word}` : word);
-  const found = all(view).filter((one) => words.every((word) => has(one, word)));
-  const first = words[0];
-  const rank = (one: Found) => (first && one.label.toLowerCase().startsWith(first) ? 0 : 1);
-  return [...typedMove(view, text), ...found.sort((one, other) => rank(one) - rank(other))].slice(0, SHOWN_MAXIMUM);
+  const words = wordsOf(text);
+  const [first = ''] = words;
+  const asked = new Set(view.problems.flatMap((problem) => problem.asks_about ?? []));
+  const urgent = [...asked].map((name): Found => ({
+    label: `Is ${name} off?`,
+    hint: 'Needs you',
+    href: toFence(name),
+  }));
+  const all = objects(view);
+  const rank = ({ label }: Found) =>
+    label.toLowerCase() === first ? 0 : label.toLowerCase().startsWith(first) ? 1 : 2;
+  const found: Found[] = [...urgent, ...all, ...pages()].filter((one) => matches(one, words));
+  if (first) found.sort((one, other) => rank(one) - rank(other));
+  // The actions of an object that is named exactly come first. Then those of hosts, which would be lost among 1,000 VMs.
+  const order = ({ name, kind }: (typeof all)[number]) =>
+    words.includes(name.toLowerCase()) ? 0 : kind === 'host' ? 1 : 2;
+  const shutDown: Found = {
+    label: 'Shut down the cluster…',
+    hint: 'Action',
+    keywords: 'shutdown',
+    command: { name: 'shut-down-cluster' },
+  };
+  // Actions on the whole cluster come last, so that Enter does not choose one by accident.
+  const forCluster = (first ? [...[true, false].map(clusterMaintenance), shutDown] : []).filter((one) =>
+    matches(one, words),
+  );
+  for (const { kind, name } of all.sort((one, other) => order(one) - order(other))) {
+    if (found.length >= SHOWN_MAXIMUM) break;
+    const possible = menu(view, kind, name)
+      .flat()
+      .filter(({ why }) => !why);
+    const commands = possible.map((item) => ({
+      ...item,
+      name,
+      label: `${name}: ${item.label}`,
+      hint: item.href ? 'Page' : 'Action',
+    }));
+    // An item whose label has the words comes before one that has them as keywords.
+    const isLiteral = (one: Found) => Number(matches({ ...one, keywords: '' }, words));
+    found.push(
+      ...commands.filter((one) => matches(one, words)).sort((one, other) => isLiteral(other) - isLiteral(one)),
+    );
+  }
+  return [...[...typedMove(view, text), ...found].slice(0, SHOWN_MAXIMUM - forCluster.length), ...forCluster];
 }

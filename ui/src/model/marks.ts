@@ -1,4 +1,4 @@
-/** The marks of states. A dot is normal and quiet. A tile wants attention; a filled tile wants yours. */
+/** The marks of states. A dot is normal. An outlined square recovers by itself, and a filled one needs an operator. */
 import type { Condition, Host, Machine } from './types';
 
 export type Mark =
@@ -25,31 +25,24 @@ export function markOf(condition: Condition): Mark {
   return OF_CONDITION[condition];
 }
 
-const DOING: Record<string, string> = {
-  starting: 'starts',
-  stopping: 'stops',
-  migrating: 'moves',
-  restarting: 'restarts',
-};
-
 /** Returns the state of a VM. `lost`: the hosts that are gone. `isAtWork`: the cluster has not finished its plan. */
 export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWork = false): Shown {
   const { condition, state, hosts, next_host: next } = machine;
   // On a lost host it is not down before that host is proven off.
-  if (next && hosts.length) return { mark: 'wait', word: `may still run, will start on ${next}`, mayRun: true };
-  if (next) return { mark: 'wait', word: `down, will start on ${next}` };
-  if (state === 'unknown') return { mark: 'unknown', word: 'not known' };
-  if (condition === 'busy') return { mark: 'work', word: DOING[state] ?? state };
+  if (next && hosts.length) return { mark: 'wait', word: `unknown; restarts on ${next} after fencing`, mayRun: true };
+  if (state === 'unknown') return { mark: 'unknown', word: 'unknown' };
+  if (next) return { mark: 'wait', word: `down; starts on ${next} after fencing` };
+  if (condition === 'busy') return { mark: 'work', word: state };
   if (condition === 'idle') return { mark: 'off', word: 'stopped' };
   if (condition !== 'wrong')
     return {
       mark: markOf(condition),
-      word: condition === 'warn' ? (machine.state === 'running' ? 'runs, look at it' : machine.state) : '',
+      word: condition === 'warn' ? (machine.state === 'running' ? 'running, with a warning' : machine.state) : '',
     };
   if (hosts.length === 0 && isAtWork) return { mark: 'wait', word: 'down' };
-  if (hosts.length === 0) return { mark: 'bad', word: 'down, will not start' };
+  if (hosts.length === 0) return { mark: 'bad', word: 'down; cannot start' };
   if (hosts.every((host) => lost.has(host)))
-    return { mark: 'bad', word: 'may still run, will not start elsewhere', mayRun: true };
+    return { mark: 'bad', word: 'unknown; cannot restart elsewhere', mayRun: true };
   return { mark: 'bad', word: state === 'running' ? 'failed' : state };
 }
 
@@ -60,6 +53,6 @@ export function isDown({ mark }: Shown): boolean {
 
 /** Returns the state of a host. */
 export function hostState(host: Pick<Host, 'state' | 'condition'>): Shown {
-  const word = host.state === 'unclean' ? 'lost, not proven off' : host.state;
+  const word = host.state === 'unclean' ? 'not responding' : host.state;
   return { mark: markOf(host.condition), word };
 }

@@ -1,16 +1,18 @@
 import { expect, test } from 'vitest';
 
-import { find } from './find';
-import { menu, type Item } from './menu';
+import { formOf } from './action';
+import { find, missingFeature } from './find';
+import { menu, type Item, type Kind } from './menu';
 import type { View } from './types';
 
 const view = {
   problems: [{ resource: 'build', host: 'host2' }],
   hosts: { host1: { state: 'online' }, host2: { state: 'standby' }, host3: { state: 'unclean' } },
   machines: {
-    wiki: { hosts: ['host1'], condition: 'good' },
-    off: { hosts: [], condition: 'idle' },
-    build: { hosts: [], condition: 'wrong' },
+    wiki: { hosts: ['host1'], condition: 'good', state: 'running', tags: ['prod'] },
+    old: { hosts: [], condition: 'idle', state: 'stopped' },
+    build: { hosts: [], condition: 'wrong', state: 'failed' },
+    frozen: { hosts: ['host1'], condition: 'warn', state: 'paused' },
   },
   resources: {
     web: { hosts: ['host1'], condition: 'good', kind: 'group', parent: null },
@@ -18,35 +20,83 @@ const view = {
   },
 } as unknown as View;
 
-const item = (kind: 'machine' | 'resource' | 'host', name: string, label: string): Item | undefined =>
+const item = (kind: Kind, name: string, label: string): Item | undefined =>
   menu(view, kind, name)
     .flat()
     .find((one) => one.label === label);
+const daily = (vm: string) =>
+  menu(view, 'machine', vm).flatMap((group) => group.flatMap((one) => (one.isRare ? [] : one.label)));
+const first = (text: string) => find(view, text)[0];
 
-test('what cannot be done stays in its place, with the reason', () => {
+test("a VM's menu has the daily commands, and a clean-up only after a failure", () => {
+  const power = ['Shut down…', 'Reboot…', 'Force off…', 'Reset…', 'Pause…'];
+  expect(daily('wiki')).toEqual(['Console', 'Migrate…', ...power, 'Unmanage…', 'Placement', 'Hardware…']);
+  expect(daily('old')).toEqual(['Console', 'Migrate…', 'Start…', 'Unmanage…', 'Placement', 'Hardware…']);
+  expect(daily('build')).toContain('Clean up failures…');
+  expect(daily('frozen')).toContain('Resume…');
+});
+
+test('what is not possible stays in its place, with the reason', () => {
   expect(item('machine', 'wiki', 'Restart…')?.proposal).toEqual({ change: 'restart', resource: 'wiki' });
-  expect(item('machine', 'off', 'Restart…')?.why).toBe('it is stopped');
-  expect(item('machine', 'build', 'Restart…')?.why).toBe('it does not run');
-  expect(item('machine', 'wiki', 'Console')?.href).toBe('/vm/wiki#console');
-  expect(item('machine', 'build', 'Console')?.why).toBe('it does not run');
+  expect(item('machine', 'old', 'Restart…')?.why).toBe('Stopped');
+  expect(item('machine', 'build', 'Reboot…')).toEqual({ label: 'Reboot…', why: 'Not running' });
+  expect(item('machine', 'wiki', 'Console')?.href).toBe('/vm/wiki/console');
+  expect(item('machine', 'build', 'Console')?.why).toBe('Not on any known host');
   expect(item('resource', 'web', 'Console')).toBeUndefined();
-  expect(item('resource', 'web', 'Move…')?.href).toBe('/?move=web');
-  expect(item('resource', 'ip', 'Move…')?.why).toBe('it moves with web');
-  expect(item('machine', 'build', 'Clean up on host2 only…')?.proposal).toEqual({
-    change: 'clean-up',
-    resource: 'build',
-    host: 'host2',
-  });
-  expect(item('host', 'host1', 'Standby…')?.href).toBe('/changes');
-  expect(item('host', 'host2', 'Standby…')?.why).toBe('it is in standby');
-  expect(item('host', 'host3', 'Is it off?')?.href).toBe('/tasks/fence/host3');
+  expect(item('resource', 'web', 'Migrate…')?.action).toEqual({ kind: 'migrate', vms: ['web'] });
+  expect(item('resource', 'ip', 'Migrate…')?.why).toBe('Moves with web');
+  const cleanUp = { change: 'clean-up', resource: 'build', host: 'host2' };
+  expect(item('machine', 'build', 'Clean up on host2 only…')?.proposal).toEqual(cleanUp);
+  expect(item('host', 'host2', 'Evacuate (standby)…')?.why).toBe('Already in standby');
+  expect(item('host', 'host3', 'Is host3 off?')?.href).toBe('/tasks/fence/host3');
+});
+
+test('the dialog for Pause HA points to Evacuate, and only the hard power actions are dangerous', () => {
+  const proposals = [{ change: 'maintenance' as const, host: 'host1' }];
+  expect(formOf({ kind: 'proposals', title: '', verb: '', proposals }).notes.join()).toMatch(
+    /VMs stay on host1.*Evacuate/,
+  );
+  const power = (action: 'shutdown' | 'force-off' | 'reboot') => formOf({ kind: 'power', vm: 'wiki', action });
+  const stop = [{ change: 'stop', resource: 'wiki' }];
+  expect([power('shutdown').power, power('shutdown').proposals]).toEqual([undefined, stop]);
+  expect(power('force-off')).toMatchObject({ isDangerous: true, power: 'force-off', proposals: stop });
+  expect(power('reboot')).toMatchObject({ isDangerous: false, power: 'reboot', proposals: [] });
 });
 
 test('what a menu offers can be typed', () => {
-  const first = (text: string) => find({ ...view, problems: [] }, text)[0];
   expect(first('restart wiki')?.proposal).toEqual({ change: 'restart', resource: 'wiki' });
   expect(first('start wiki')).toBeUndefined();
+  expect(first('stop wiki')?.action).toEqual({ kind: 'power', vm: 'wiki', action: 'shutdown' });
   expect(first('fence host1')?.href).toBe('/tasks/fence/host1');
-  expect(first('migrate wiki')?.href).toBe('/?move=wiki');
-  expect(first('move wiki to host2')?.proposal).toEqual({ change: 'move', resource: 'wiki', host: 'host2' });
+  expect(first('move wiki to host2')?.action).toEqual({ kind: 'migrate', vms: ['wiki'], host: 'host2' });
+  expect([first('iki')?.label, first('prod')?.label]).toEqual(['wiki', 'wiki']);
+});
+
+test.each([
+  ['migrate', 'wiki: Migrate…'],
+  ['vMotion', 'wiki: Migrate…'],
+  ['reboot wiki', 'wiki: Reboot…'],
+  ['shutdown wiki', 'wiki: Shut down…'],
+  ['power off', 'wiki: Shut down…'],
+  ['affinity', 'Placement rules'],
+  ['constraint', 'Placement rules'],
+  ['DRS', 'Rebalance VMs…'],
+  ['shutdown cluster', 'Shut down the cluster…'],
+  ['evacuate', 'host1: Evacuate (standby)…'],
+  ['maintenance mode', 'host1: Evacuate (standby)…'],
+  ['maintenance host1', 'host1: Pause HA (maintenance)…'],
+  ['alert', 'Alerts'],
+  ['add host', 'Add host'],
+  ['datastore', 'Network and storage'],
+  ['node', 'host1'],
+  ['token', 'API tokens'],
+  ['log', 'History'],
+])('a search for "%s" finds %s first', (text, label) => {
+  expect(first(text)?.label).toBe(label);
+});
+
+test('a search for snapshots or backups says that Hafen has none', () => {
+  expect(missingFeature('snapshot web')?.text).toMatch(/does not manage snapshots/);
+  expect(missingFeature('Backup')?.manual).toContain('backup');
+  expect(missingFeature('restart')).toBeUndefined();
 });

@@ -1,123 +1,184 @@
-/** The menus of VMs, other resources and hosts. An action that is not allowed now stays in its place, with the reason. */
+/** The menus of VMs, other resources and hosts. An action that is not possible now stays in its place, with the reason. */
+import { actionFor, POWER_VERBS, type Action, type PowerAction } from './action';
 import { cloneOf, configured } from './resources';
-import { toConsole, toEdit, toFence, toGuest, toHost, toMove, toResource } from './route';
+import { toConsole, toEdit, toFence, toGuest, toHost, toResource } from './route';
 import type { Proposal, View } from './types';
 
 export type Kind = 'machine' | 'resource' | 'host';
 
+/** An item leads to a page, or opens the dialog of an action or of a single change. */
 export interface Item {
   label: string;
   key?: string;
-  /** The page that it leads to, */
   href?: string;
-  /** and the change that it puts to the others. */
+  action?: Action;
   proposal?: Proposal;
-  /** Why it cannot be done now. */
+  /** An action on a host or the cluster that has a preview of its own. */
+  command?: { name: 'evacuate' | 'reboot'; host: string } | { name: 'rebalance' | 'shut-down-cluster' };
+  /** The reason why it is not possible now. */
   why?: string;
+  /** Whether the menu lists it only under "More". */
+  isRare?: true;
+  /** Other words that the search finds it by. */
+  keywords?: string;
 }
 
-/** Groups of items, with a line between them. */
+/** Limit of hosts for which a menu offers a clean-up of their own. */
+const CLEAN_UP_HOSTS_MAXIMUM = 3;
+
+/** Returns groups of items, with a line between them. */
 export function menu(view: View, kind: Kind, name: string): Item[][] {
   return kind === 'host' ? ofHost(view, name) : ofResource(view, name);
 }
 
-/** An item that is not allowed where there is a reason. */
+/** Disables an item if there is a reason. */
 function unless(why: string | false | undefined, item: Item): Item {
-  return why ? { label: item.label, ...(item.key ? { key: item.key } : {}), why } : item;
+  const { label, key, isRare } = item;
+  return why ? { label, ...(key && { key }), ...(isRare && { isRare }), why } : item;
 }
 
-/** Why something cannot be moved alone. */
+const rare = (item: Item): Item => ({ ...item, isRare: true });
+
+/** Returns the reason why a resource cannot be moved alone. */
 export function isBound(view: View, name: string): string | false {
   const resource = view.resources[name];
-  if (resource?.parent) return `it moves with ${resource.parent}`;
-  return !!resource && !['primitive', 'group'].includes(resource.kind) && 'it runs on several hosts';
+  if (resource?.parent) return `Moves with ${resource.parent}`;
+  return !!resource && !['primitive', 'group'].includes(resource.kind) && 'Runs on several hosts';
+}
+
+const POWER_KEYWORDS: Record<PowerAction, string> = {
+  start: 'power on boot',
+  shutdown: 'shutdown stop power off halt',
+  reboot: 'restart guest',
+  'force-off': 'power off poweroff hard kill destroy',
+  reset: 'hard',
+  pause: 'suspend freeze',
+  resume: 'unpause continue',
+};
+
+function powerItems(view: View, vm: string): Item[] {
+  const { condition, state, hosts = [] } = view.machines[vm] ?? {};
+  const item = (action: PowerAction, why?: string | false) =>
+    unless(why, {
+      label: `${POWER_VERBS[action]}…`,
+      action: { kind: 'power', vm, action },
+      keywords: POWER_KEYWORDS[action],
+    });
+  if (condition === 'idle' && hosts.length === 0) return [item('start')];
+  const notRunning =
+    state !== 'running' && (state === 'stopped' || state === 'failed' ? 'Not running' : `Its state is ${state}`);
+  return [
+    ...(state === 'stopping' ? [item('start')] : []),
+    item('shutdown'),
+    item('reboot', notRunning),
+    item('force-off'),
+    item('reset', notRunning),
+    state === 'paused' ? item('resume') : item('pause', notRunning),
+  ];
 }
 
 function ofResource(view: View, resource: string): Item[][] {
+  const isVm = resource in view.machines;
   const found = view.machines[resource] ?? view.resources[resource];
-  const isDown = found?.hosts.length === 0 || found?.condition === 'wrong';
   const isOff = found?.condition === 'idle';
-  const off = isOff && 'it is stopped';
-  const down = found?.hosts.length === 0 && 'it does not run';
+  const stopped = isOff && 'Stopped';
+  const nowhere = stopped || (found?.hosts.length === 0 && 'Not on any known host');
   const clone = cloneOf(view, resource);
-  const shared = clone && `only for all instances: ${clone}`;
-  const console = unless(off || down, { label: 'Console', key: 'C', href: toConsole(resource) });
+  const shared = clone && `Only for all instances of ${clone}`;
   const id = configured(resource);
-  const isMachine = resource in view.machines;
   const failedOn = view.problems.flatMap((one) => (one.resource === id && one.host ? [one.host] : []));
+  const hasFailed = failedOn.length > 0 || found?.condition === 'wrong' || found?.condition === 'warn';
   const here = found?.hosts.length === 1 ? found.hosts : [];
-  const others = [...new Set([...failedOn, ...here])].slice(0, 3);
+  const change = (label: string, proposal: Proposal, keywords = ''): Item => ({ label, proposal, keywords });
+  const restart = unless(shared || nowhere, change('Restart…', { change: 'restart', resource }));
+  const cleanUp = change('Clean up failures…', { change: 'clean-up', resource }, 'cleanup retry');
+  const clear = change('Clear moves and bans…', { change: 'clear', resource: clone ?? resource });
+  const isHeld = view.problems.some((one) => one.resource === id && one.kind === 'move');
+  const unmanage = unless(shared, change('Unmanage…', { change: 'unmanage', resource }));
+  const manage = unless(
+    shared || (found?.condition === 'good' && 'Already managed'),
+    change('Manage…', { change: 'manage', resource }),
+  );
+  // An unmanaged resource that runs has a warning.
+  const mayBeUnmanaged = found?.condition === 'warn' && !found.in_maintenance && found.state !== 'paused';
+  const edit = { label: 'Edit…', key: 'E', href: toEdit(id) };
   return [
     [
-      { label: isDown ? 'Why does it not run?' : 'Why is it here?', key: 'W', href: toResource(resource) },
-      ...(resource in view.machines ? [console] : []),
-      unless(off || isBound(view, resource), { label: 'Move…', key: 'M', href: toMove(resource) }),
-      ...here.map((host): Item => ({
-        label: `Keep it off ${host} (ban)…`,
-        proposal: { change: 'ban', resource: clone ?? resource, host },
-      })),
-      { label: 'Clear its moves and bans', proposal: { change: 'clear', resource: clone ?? resource } },
-    ],
-    [
-      unless(shared || (!isOff && 'it is meant to run'), { label: 'Start', proposal: { change: 'start', resource } }),
-      unless(shared || off || down, { label: 'Restart…', proposal: { change: 'restart', resource } }),
-      unless(shared || off, { label: 'Stop…', proposal: { change: 'stop', resource } }),
-      { label: 'Clean up its failures…', proposal: { change: 'clean-up', resource } },
-      ...others.map((host): Item => ({
-        label: `Clean up on ${host} only…`,
-        proposal: { change: 'clean-up', resource, host },
-      })),
-    ],
-    [
-      unless(shared, { label: 'Leave it alone (unmanage)…', proposal: { change: 'unmanage', resource } }),
-      unless(shared || (found?.condition === 'good' && 'it is managed'), {
-        label: 'Manage it again',
-        proposal: { change: 'manage', resource },
+      ...(isVm
+        ? [unless(nowhere, { label: 'Console', key: 'C', href: toConsole(resource), keywords: 'vnc serial' })]
+        : []),
+      unless(stopped || isBound(view, resource), {
+        label: 'Migrate…',
+        key: 'M',
+        action: { kind: 'migrate', vms: [resource] },
+        keywords: 'move vmotion live migration relocate',
       }),
-      unless(
-        shared,
-        found?.in_maintenance
-          ? { label: 'End its maintenance', proposal: { change: 'end-maintenance', resource } }
-          : { label: 'Maintenance…', proposal: { change: 'maintain', resource } },
-      ),
+    ],
+    isVm
+      ? powerItems(view, resource)
+      : [
+          unless(shared || (!isOff && 'Already meant to run'), change('Start…', { change: 'start', resource })),
+          unless(shared || stopped, change('Stop…', { change: 'stop', resource })),
+          restart,
+        ],
+    [
+      hasFailed ? cleanUp : rare(cleanUp),
+      ...[...new Set([...failedOn, ...here])]
+        .slice(0, CLEAN_UP_HOSTS_MAXIMUM)
+        .map((host) => rare(change(`Clean up on ${host} only…`, { change: 'clean-up', resource, host }))),
+      ...(isVm ? [rare(restart)] : []),
+      ...here.map((host) => rare(change(`Ban from ${host}…`, { change: 'ban', resource: clone ?? resource, host }))),
+      isHeld ? clear : rare(clear),
+      ...(mayBeUnmanaged ? [manage, rare(unmanage)] : [unmanage, rare(manage)]),
+      found?.in_maintenance
+        ? unless(shared, change('Resume HA…', { change: 'end-maintenance', resource }, 'end exit maintenance mode'))
+        : rare(unless(shared, change('Pause HA (maintenance)…', { change: 'maintain', resource }, 'mode'))),
     ],
     [
-      { label: 'Edit…', key: 'E', href: toEdit(id) },
-      isMachine
-        ? { label: 'Memory, disks, delete…', href: toGuest(id) }
-        : { label: 'Delete…', proposal: { change: 'configure', text: '', replaces: [id] }, href: LOOK },
+      { label: 'Placement', key: 'W', href: toResource(resource, 'placement'), keywords: 'why explain scores' },
+      ...(isVm
+        ? [
+            { label: 'Hardware…', href: toGuest(id), keywords: 'memory cpu disk resize settings' },
+            rare(edit),
+            rare({ label: 'Clone…', href: `${toGuest(id)}#clone`, keywords: 'copy' }),
+            rare({ label: 'Delete…', href: `${toGuest(id)}#delete`, keywords: 'remove' }),
+          ]
+        : [edit, { label: 'Delete…', action: deletion(id), keywords: 'remove' }]),
     ],
   ];
 }
 
-/** An action that affects all resources of a host is always previewed first. */
-const LOOK = '/changes';
+function deletion(id: string): Action {
+  const proposals: Proposal[] = [{ change: 'configure', text: '', replaces: [id] }];
+  return { kind: 'proposals', title: `Delete ${id}`, verb: 'Delete', proposals };
+}
 
 function ofHost(view: View, host: string): Item[][] {
   const state = view.hosts[host]?.state ?? '';
   const isGone = ['unclean', 'offline'].includes(state);
+  const online: Proposal = { change: 'online', host };
+  const resume = { ...actionFor(online), title: `Resume HA on ${host}`, verb: 'Resume HA' };
   return [
     [
-      { label: 'What is known of it', href: toHost(host) },
-      { label: 'What if it fails?', href: `${toHost(host)}#fails` },
-      { label: 'Edit…', key: 'E', href: toEdit(host) },
+      { label: 'Summary', href: toHost(host) },
+      { label: 'Edit attributes…', key: 'E', href: toEdit(host) },
     ],
     [
-      unless(state === 'online' && 'it carries resources', {
-        label: state === 'maintenance' ? 'End maintenance' : 'Online',
-        proposal: { change: 'online', host },
+      unless(state === 'standby' && 'Already in standby', {
+        label: 'Evacuate (standby)…',
+        // The task needs a host that is online. Any other host can still be put into standby.
+        ...(state === 'online' ? { command: { name: 'evacuate', host } } : { proposal: { change: 'standby', host } }),
+        keywords: 'drain empty enter maintenance mode',
       }),
-      unless(state === 'standby' && 'it is in standby', {
-        label: 'Standby…',
-        proposal: { change: 'standby', host },
-        href: LOOK,
-      }),
-      unless(state === 'maintenance' && 'it is in maintenance', {
-        label: 'Maintenance…',
-        proposal: { change: 'maintenance', host },
-        href: LOOK,
-      }),
+      unless(isGone && 'Not responding', { label: 'Reboot host…', command: { name: 'reboot', host } }),
+      ...(state === 'online' ? [rare({ label: 'Set standby only…', proposal: { change: 'standby', host } })] : []),
+      state === 'maintenance'
+        ? { label: 'Resume HA…', action: resume, keywords: 'online end exit maintenance mode' }
+        : { label: 'Pause HA (maintenance)…', proposal: { change: 'maintenance', host }, keywords: 'unmanage' },
+      ...(['online', 'maintenance'].includes(state)
+        ? []
+        : [{ label: 'Bring online…', proposal: online, keywords: 'end exit standby maintenance mode' }]),
     ],
-    [{ label: isGone ? 'Is it off?' : 'Fence…', href: toFence(host) }],
+    [{ label: isGone ? `Is ${host} off?` : 'Fence…', href: toFence(host), keywords: 'fence stonith' }],
   ];
 }

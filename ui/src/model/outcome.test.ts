@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { hasErrors, inLine, interrupted, isSafe, place, summary } from './outcome';
+import { hasErrors, interrupted, outcomeTone, place, summary } from './outcome';
 import type { Line, Outcome } from './types';
 
 const line = (kind: Line['kind'], subject: string, more: Partial<Line> = {}): Line => ({
@@ -20,28 +20,26 @@ const outcome = (stopped: number, ...lines: Line[]): Outcome => ({
   seen: '',
 });
 
-test('who cannot leave is named first', () => {
+test('the summary names the harm, and a real stop does not look like no downtime', () => {
   const standby = outcome(2, line('nowhere', 'build'), line('stays', 'git'), line('restarts', 'mail'));
-  expect(summary(standby)).toBe('build would not run any more. git cannot leave. 2 that run are interrupted.');
+  expect(summary(standby)).toBe(
+    'build will stop, with no host left to run on. git cannot be moved. mail will be restarted.',
+  );
   expect(interrupted(standby)).toEqual(['build', 'mail']);
-  const stuck = outcome(0, line('stays', 'git'), line('moves-live', 'wiki'));
-  expect([summary(stuck), isSafe(stuck)]).toEqual(['git cannot leave.', false]);
+  const shown = (one: Outcome) => [summary(one), outcomeTone(one)];
+  expect(shown(outcome(0, line('stays', 'git'), line('moves-live', 'wiki')))).toEqual(['git cannot be moved.', 'bad']);
+  expect(shown(outcome(1, line('stops', 'vm3')))).toEqual(['vm3 will be stopped.', 'warning']);
+  expect(shown(outcome(0, line('left-alone', 'vm3')))).toEqual(['vm3 will not be protected.', 'warning']);
+  expect(shown(outcome(0, line('warning', '')))).toEqual(['No downtime. 1 warning.', 'warning']);
+  expect(shown({ ...outcome(0), errors: ['too large'] })).toEqual(['1 error.', 'bad']);
   const live = outcome(0, line('moves-live', 'wiki'));
-  expect([summary(live), isSafe(live)]).toEqual(['Nothing that runs is interrupted.', true]);
-});
-
-test('the tray tells it in a line', () => {
-  const changes = [{ words: 'Clean up the failures of wiki', command: null }];
-  const text = inLine({ ...outcome(0, line('starts', 'wiki', { to: 'host2' })), changes });
-  expect(text).toBe('Clean up the failures of wiki. wiki starts on host2. Nothing is interrupted.');
-  const restart = { ...outcome(1, line('restarts', 'wiki')), changes: [{ words: 'Restart wiki', command: null }] };
-  expect(inLine(restart)).toBe('Restart wiki. One that runs is interrupted.');
+  expect([...shown(live), outcomeTone(live, true)]).toEqual(['No downtime.', 'good', 'warning']);
 });
 
 test('each is described with its way', () => {
   const way = { from: 'host1', to: 'host2' };
   expect(place(line('moves-live', 'wiki', way))).toBe('from host1 to host2');
-  expect(place(line('restarts', 'mail', way))).toBe('from host1 to host2, stopped meanwhile');
+  expect(place(line('restarts', 'mail', way))).toBe('from host1 to host2, with downtime');
   expect(place(line('restarts', 'mail', { ...way, to: 'host1' }))).toBe('on host1');
   expect(place(line('warning', '', { reason: 'no host is left' }))).toBe('no host is left');
   expect(place(line('nowhere', 'build', { from: 'host1', reason: 'host2: memory' }))).toBe('on host1 (host2: memory)');

@@ -2,16 +2,22 @@ import { NEW, type New } from './seeds';
 
 export const TABS = {
   resources: 'Resources',
-  rules: 'Order and place',
+  rules: 'Placement rules',
   fencing: 'Fencing',
   cluster: 'Cluster',
-  rights: 'Users and rights',
-  text: 'As text',
+  rights: 'Permissions',
+  text: 'Text editor',
 };
 
 export type Tab = keyof typeof TABS;
 
-/** The display options of the board. */
+export const RESOURCE_TABS = ['summary', 'console', 'hardware', 'placement', 'events', 'configuration'] as const;
+export type ResourceTab = (typeof RESOURCE_TABS)[number];
+
+/** The pages whose address is only their name. */
+const PLAIN = ['changes', 'checks', 'site', 'updates', 'incidents', 'alerts', 'users', 'tokens'] as const;
+
+/** The display options of the Overview. */
 export interface Look {
   /** Whether all VMs are shown as a table. */
   isList: boolean;
@@ -24,8 +30,9 @@ export interface Look {
 /** Everything that can be seen has an address. */
 export type Route =
   | ({ page: 'board'; move: string[] | null } & Look)
-  | { page: 'resource'; name: string; hasConsole: boolean }
-  | { page: 'host' | 'guest'; name: string }
+  | { page: 'resource'; name: string; tab: ResourceTab }
+  | { page: 'host'; name: string }
+  | { page: 'incident'; id: string }
   | { page: 'fence'; name: string; isDrill: boolean }
   | { page: 'config'; tab: Tab }
   | { page: 'edit'; name: string }
@@ -33,7 +40,7 @@ export type Route =
   | { page: 'import'; names: string }
   | { page: 'fix'; fix: string; about: string }
   | { page: 'history'; from: number; to: number; about: string; story: number; host: string }
-  | { page: 'changes' | 'checks' | 'site' | 'create' }
+  | { page: (typeof PLAIN)[number] | 'create' | 'add-host' }
   | { page: 'login'; next: string }
   | { page: 'unknown' };
 
@@ -42,9 +49,11 @@ export function route(address: string): Route {
   const [first = '', second = '', third = ''] = url.pathname.split('/').slice(1).map(decode);
   if (first === '') return board(url.searchParams);
   const asked = (name: string) => url.searchParams.get(name) ?? '';
-  if (first === 'vm' && second && third === 'edit') return { page: 'guest', name: second };
-  if (first === 'machines' && second === 'new') return { page: 'create' };
-  if (first === 'machines' && second === 'import') return { page: 'import', names: asked('names') };
+  const isVms = first === 'vms' || first === 'machines';
+  if (isVms && second === 'new') return { page: 'create' };
+  if (first === 'hosts' && second === 'add') return { page: 'add-host' };
+  if (first === 'incidents' && second) return { page: 'incident', id: second };
+  if (isVms && second === 'import') return { page: 'import', names: asked('names') };
   if (first === 'config' && second === 'edit' && third) return { page: 'edit', name: third };
   if (first === 'config' && second === 'new' && Object.hasOwn(NEW, third))
     return { page: 'new', kind: third as New, about: asked('about') };
@@ -55,13 +64,15 @@ export function route(address: string): Route {
     return { page: 'history', from, to, story, about: asked('about'), host: asked('host') };
   }
   if ((first === 'vm' || first === 'resource') && second) {
-    return { page: 'resource', name: second, hasConsole: url.hash === '#console' };
+    const wanted = url.hash === '#console' ? 'console' : third === 'edit' ? 'hardware' : third;
+    return { page: 'resource', name: second, tab: RESOURCE_TABS.find((tab) => tab === wanted) ?? 'summary' };
   }
   if (first === 'host' && second) return { page: 'host', name: second };
   if (first === 'tasks' && second === 'fence' && third)
     return { page: 'fence', name: third, isDrill: url.searchParams.has('drill') };
   if (first === 'checks' && second === 'fix' && third) return { page: 'fix', fix: third, about: asked('about') };
-  if (first === 'changes' || first === 'checks' || first === 'site') return { page: first };
+  const plain = PLAIN.find((page) => page === first);
+  if (plain) return { page: plain };
   if (first === 'login') return { page: 'login', next: local(url.searchParams.get('next')) };
   return { page: 'unknown' };
 }
@@ -90,16 +101,18 @@ function local(next: string | null): string {
   return next?.startsWith('/') && !/^\/[/\\]/.test(next) ? next : '/';
 }
 
-export const toResource = (name: string) => `/vm/${encodeURIComponent(name)}`;
-export const toConsole = (name: string) => `${toResource(name)}#console`;
+export const toResource = (name: string, tab: ResourceTab = 'summary') =>
+  `/vm/${encodeURIComponent(name)}${tab === 'summary' ? '' : `/${tab}`}`;
+export const toConsole = (name: string) => toResource(name, 'console');
+export const toIncident = (id: string) => `/incidents/${encodeURIComponent(id)}`;
 export const toHost = (name: string) => `/host/${encodeURIComponent(name)}`;
 export const toFence = (name: string, isDrill = false) =>
   `/tasks/fence/${encodeURIComponent(name)}${isDrill ? '?drill' : ''}`;
 export const toEdit = (id: string) => `/config/edit/${encodeURIComponent(id)}`;
-export const toGuest = (name: string) => `${toResource(name)}/edit`;
+export const toGuest = (name: string) => toResource(name, 'hardware');
 export const toNew = (kind: New, about = '') => `/config/new/${kind}${query({ about })}`;
 export const toFix = (fix: string, about: string) => `/checks/fix/${fix}${query({ about })}`;
-export const toImport = (names = '') => `/machines/import${query({ names })}`;
+export const toImport = (names = '') => `/vms/import${query({ names })}`;
 export const toHistory = (asked: Partial<Extract<Route, { page: 'history' }>>) =>
   `/history${query({ ...asked, page: '' })}`;
 

@@ -14,29 +14,32 @@ export function subject(proposal: Proposal): string {
   return 'id' in proposal ? proposal.id : proposal.version;
 }
 
-/** A change in words, for when the server gives none: it refuses the changes, or has not answered yet. */
+const WORDS: Record<Proposal['change'], (name: string) => string> = {
+  move: (name) => `Migrate ${name}`,
+  ban: (name) => `Ban ${name}`,
+  maintain: (name) => `Pause HA for ${name} (maintenance)`,
+  'end-maintenance': (name) => `Resume HA for ${name}`,
+  configure: (name) => `Configure ${name}`,
+  translate: (name) => `Translate ${name}`,
+  clear: (name) => `Clear the moves and bans of ${name}`,
+  start: (name) => `Start ${name}`,
+  stop: (name) => `Stop ${name}`,
+  restart: (name) => `Restart ${name}`,
+  manage: (name) => `Manage ${name}`,
+  unmanage: (name) => `Unmanage ${name}`,
+  'clean-up': (name) => `Clean up the failures of ${name}`,
+  online: (name) => `Bring ${name} online`,
+  standby: (name) => `Evacuate ${name} (standby)`,
+  maintenance: (name) => `Pause HA on ${name} (maintenance)`,
+  remove: (name) => `Remove ${name}`,
+  undo: (version) => `Undo the change to ${version}`,
+};
+
+/** Describes a change before the server has done so. */
 export function words(proposal: Proposal): string {
-  const verbs: Record<Proposal['change'], string> = {
-    move: 'Move',
-    ban: 'Ban',
-    maintain: 'Maintenance mode for',
-    'end-maintenance': 'End the maintenance of',
-    configure: 'Configure',
-    translate: 'Translate',
-    clear: 'Remove the move constraints of',
-    start: 'Start',
-    stop: 'Stop',
-    restart: 'Restart',
-    manage: 'Manage',
-    unmanage: 'Unmanage',
-    'clean-up': 'Clean up the failures of',
-    online: 'Bring online',
-    standby: 'Standby for',
-    maintenance: 'Maintenance mode for',
-    remove: 'Remove',
-    undo: 'Undo the change to',
-  };
-  return `${verbs[proposal.change]} ${subject(proposal)}${proposal.change === 'move' ? ` to ${proposal.host}` : ''}`;
+  const host =
+    proposal.change === 'move' ? ` to ${proposal.host}` : proposal.change === 'ban' ? ` from ${proposal.host}` : '';
+  return WORDS[proposal.change](subject(proposal)) + host;
 }
 
 /** Two changes of one kind about the same thing do not go together: the later one counts. */

@@ -1,164 +1,122 @@
 <script lang="ts">
-  import { untrack } from 'svelte';
-
-  import { api } from '../api';
-  import { cluster } from '../cluster.svelte';
+  import { actions } from '../actions.svelte';
   import { desk } from '../desk.svelte';
-  import { names } from '../model/format';
-  import { DROPPED, HIDDEN, withoutSecrets } from '../model/language';
-  import { interrupted as found, summary } from '../model/outcome';
+  import { DROPPED } from '../model/language';
+  import { canUndo } from '../model/run';
   import { words } from '../model/tray';
-  import type { NextFailure, Proposal } from '../model/types';
-  import Consequences from '../parts/Consequences.svelte';
-  import Difference from '../parts/Difference.svelte';
-  import Dispute from '../parts/Dispute.svelte';
+  import type { Conflict } from '../model/types';
+  import Card from '../parts/Card.svelte';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
+  import Page from '../parts/Page.svelte';
+  import Review from '../parts/Review.svelte';
+  import RunOutcome from '../parts/RunOutcome.svelte';
+  import State from '../parts/State.svelte';
+  import { runs } from '../runs.svelte';
 
-  const { proposals, since } = $derived(desk.draft);
-  const { outcome } = $derived(desk);
-  let stops = $state('');
-  let force = $state(false);
-  let next = $state<NextFailure | null>(null);
+  const { preview } = desk;
+  const { proposals } = $derived(desk.draft);
+  const run = $derived(runs.get(desk.run));
+  const commands = $derived(preview.outcome?.changes.flatMap(({ command }) => command ?? []) ?? []);
 
-  const interrupted = $derived(outcome ? found(outcome) : []);
+  function keepTheirs(conflict: Conflict): void {
+    desk.withdraw(...proposals.filter((_, at) => conflict.proposals.includes(at)));
+  }
 
-  /** Identifies the outcome, so that it is requested once, however often the view changes. */
-  const seen = $derived(outcome?.seen);
-  $effect(() => {
-    next = null;
-    stops = '';
-    force = false;
-    if (!seen) return;
-    let isCurrent = true;
-    api
-      .nextFailure(untrack(() => desk.draft))
-      .then((found) => isCurrent && (next = found))
-      .catch(() => undefined);
-    return () => (isCurrent = false);
-  });
-
-  const head = $derived.by(() => {
-    if (desk.applied) return 'Applied';
-    if (desk.conflicts.length) return 'Not applied: the same thing was changed meanwhile';
-    if (proposals.length === 0) return 'There are no changes';
-    return `${proposals.length === 1 ? 'One change' : `${proposals.length} changes`}, not applied yet`;
-  });
-  const sum = $derived.by(() => {
-    if (desk.applied) return desk.applied.left ?? desk.applied.words;
-    if (desk.conflicts.length) return 'Choose one of the two, then apply again.';
-    if (proposals.length === 0) return 'Move a machine, or use the menu of a row.';
-    if (desk.obstacle) return desk.obstacle;
-    if (!outcome) return 'What comes of it is being worked out …';
-    return summary(outcome);
-  });
-  const needsNumber = $derived((outcome?.stopped ?? 0) > 1);
-  const isReady = $derived(
-    !!outcome &&
-      (!desk.obstacle || desk.canRetry) &&
-      !desk.isApplying &&
-      (force || outcome.errors.length === 0) &&
-      (!needsNumber || Number(stops) === outcome.stopped),
-  );
-
-  const statementsOf = (one?: Proposal) =>
-    one?.change === 'configure' ? `\n${withoutSecrets(one.text, HIDDEN).trim().replace(/\n+/g, '\n')}` : '';
-
-  function onKey(event: KeyboardEvent): void {
-    if (event.ctrlKey && event.key === 'Enter' && isReady && !desk.dialog)
-      void desk.apply(Number(stops) || undefined, force);
+  function onKey({ ctrlKey, key }: KeyboardEvent): void {
+    if (ctrlKey && key === 'Enter' && !desk.dialog && !actions.current) void desk.applyBatch();
   }
 </script>
 
 <svelte:window onkeydown={onKey} />
 
-<div class="answer-head">
-  <h1>{head}</h1>
-  <p class={[{ red: desk.obstacle || outcome?.interrupts }]}>{sum}</p>
-</div>
-
-{#each desk.conflicts as conflict (conflict.id)}
-  <Dispute {conflict} />
-{/each}
-
-{#if proposals.length}
-  <div class="split even">
-    <section>
-      <div class="head">
-        <h2>What you change</h2>
-        <span>made on {since ?? 'the configuration of now'}</span>
+<Page title="Batch">
+  {#snippet state()}
+    {#if proposals.length}<State
+        tone="neutral"
+        text="{proposals.length} change{proposals.length === 1 ? '' : 's'}, not applied"
+      />{/if}
+  {/snippet}
+  {#if run}
+    <Card title={run.title}>
+      <div class="stack">
+        <RunOutcome {run} />
+        <div class="actions">
+          <a class="button" href="/">Back to the Overview</a>
+          {#if canUndo(run)}
+            {const undo = $derived({ title: 'Undo the batch', verb: 'Undo', proposals: run.undo })}
+            <button onclick={() => actions.open({ kind: 'proposals', ...undo })}>Undo…</button>
+          {/if}
+        </div>
       </div>
-      <ul class="rows changes">
-        {#each proposals as proposal, at (proposal)}
-          <li>
-            <Mark
-              mark={desk.faulty === at ? 'no' : 'plan'}
-              label={desk.faulty === at ? 'cannot be made' : 'not applied'}
-            />
-            <div class={[{ red: desk.faulty === at }]}>
-              {outcome?.changes[at]?.words ?? words(proposal)}
-              {#if proposal.change === 'undo'}
-                <details>
-                  <summary>The change that is taken back</summary><Difference version={proposal.version} />
-                </details>
-              {/if}
-              {#if proposal.change === 'configure' && desk.faulty === at}
-                <textarea
-                  class="code"
-                  rows="6"
-                  aria-label="The text of this change"
-                  spellcheck="false"
-                  value={proposal.text}
-                  onchange={(event) => desk.exchange(proposal, { ...proposal, text: event.currentTarget.value })}
-                ></textarea>
-                {#if proposal.text.includes(DROPPED)}<p>Type the secret in place of {DROPPED}.</p>{/if}
-              {/if}
-            </div>
-            <button class="quiet" onclick={() => desk.withdraw(proposal)} aria-label="Take this change out">
-              <Icon name="x" />
-            </button>
-          </li>
-        {/each}
-      </ul>
-      {#if outcome && proposals.some(({ change }) => change !== 'undo')}
-        <details open={proposals.some((one) => one.change === 'configure' && one.text)}>
-          <summary>The same in the shell</summary>
-          <pre class="text">{outcome.changes
-              .map((one, at) => one.command ?? `# ${one.words}${statementsOf(proposals[at])}`)
-              .join('\n')}</pre>
-        </details>
-      {/if}
-    </section>
-    <section>
-      <div class="head">
-        <h2>What comes of it</h2>
-        <span>planned on a copy</span>
-      </div>
-      <Consequences {outcome} {next} />
-    </section>
-  </div>
-  {#if outcome?.errors.length}
-    <label class="tick"><input type="checkbox" bind:checked={force} /> Apply it despite the errors</label>
+    </Card>
   {/if}
-  {#if needsNumber}
-    <label class="typed">
-      This interrupts {names(interrupted, 20)}: {outcome?.stopped} in all, counting each instance. Type that number.
-      <input bind:value={stops} inputmode="numeric" autocomplete="off" />
-    </label>
+  {#if proposals.length}
+    <div class="cards">
+      <Card title="Changes">
+        <ul class="changes">
+          {#each proposals as proposal, at (proposal)}
+            {const isFaulty = $derived(preview.refusal.proposal === at)}
+            <li>
+              <Mark mark={isFaulty ? 'no' : 'plan'} label={isFaulty ? 'not possible' : 'not applied'} />
+              <div class={{ red: isFaulty }}>
+                {preview.outcome?.changes[at]?.words ?? words(proposal)}
+                {#if proposal.change === 'configure' && isFaulty}
+                  <textarea
+                    class="code"
+                    rows="6"
+                    aria-label="The text of this change"
+                    spellcheck="false"
+                    value={proposal.text}
+                    onchange={(event) => desk.exchange(proposal, { ...proposal, text: event.currentTarget.value })}
+                  ></textarea>
+                  {#if proposal.text.includes(DROPPED)}<p>Type the secret in place of {DROPPED}.</p>{/if}
+                {/if}
+              </div>
+              <button class="quiet" onclick={() => desk.withdraw(proposal)} aria-label="Remove from the batch">
+                <Icon name="x" />
+              </button>
+            </li>
+          {/each}
+        </ul>
+        {#if commands.length}
+          <details>
+            <summary>Equivalent crm commands</summary>
+            <pre class="text">{commands.join('\n')}</pre>
+          </details>
+        {/if}
+      </Card>
+      <Card title="Preview">
+        <div class="stack"><Review {preview} onkeepmine={(id) => desk.settle(id)} onkeeptheirs={keepTheirs} /></div>
+      </Card>
+    </div>
+    <div class="actions">
+      <button class="main" disabled={!preview.isReady} onclick={() => desk.applyBatch()}>
+        {preview.isApplying ? 'Sending…' : 'Apply'}
+      </button>
+      <button onclick={() => desk.withdraw(...proposals)}>Discard all</button>
+      <span class="soft">All changes are applied together, or none. Logged as {desk.user}.</span>
+    </div>
+  {:else if !run}
+    <p class="notice">The batch is empty. To apply several changes together, choose "Add to batch" in their dialogs.</p>
   {/if}
-  <div class="buttons">
-    <button class="main" disabled={!isReady} onclick={() => desk.apply(Number(stops) || undefined, force)}>
-      {desk.isApplying ? 'Being applied …' : 'Apply'} <kbd>Ctrl Enter</kbd>
-    </button>
-    <button onclick={() => desk.withdraw(...proposals)}>Discard all</button>
-    <span class="soft">All or none. Recorded as made by {desk.user} on {cluster.view?.about.host}.</span>
-  </div>
-{:else if desk.applied}
-  {const { undo } = $derived(desk.applied)}
-  <div class="buttons">
-    {#if undo.length}<button onclick={() => desk.propose(...undo)}>Undo…</button>{/if}
-    <span class="soft">
-      {undo.length ? 'Undo puts the opposite here, with its own outcome.' : ''} <a href="/">To the board</a>
-    </span>
-  </div>
-{/if}
+</Page>
+
+<style>
+  li {
+    display: grid;
+    grid-template-columns: 14px minmax(0, 1fr) auto;
+    align-items: center;
+    gap: var(--s2);
+    padding: 2px 0;
+    border-bottom: 1px solid var(--line);
+    overflow-wrap: anywhere;
+  }
+  li button {
+    padding: 0 var(--s2);
+  }
+  details summary {
+    border: 0;
+    color: var(--ink-2);
+  }
+</style>

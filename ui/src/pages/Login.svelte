@@ -1,19 +1,17 @@
 <script lang="ts">
   import { api, ApiError } from '../api';
   import { desk } from '../desk.svelte';
-  import type { AboutConsole } from '../model/types';
+  import Icon from '../parts/Icon.svelte';
+  import Problem from '../parts/Problem.svelte';
 
   const LAST = 'hafen-user';
-  let about = $state<AboutConsole | null>(null);
+  const { about } = $derived(desk);
   let user = $state(localStorage.getItem(LAST) ?? '');
   let password = $state('');
   let error = $state('');
   let isAsking = $state(false);
 
-  api
-    .about()
-    .then((answer) => (about = answer))
-    .catch(() => undefined);
+  desk.loadAbout();
 
   $effect(() => {
     if (desk.user && desk.route.page === 'login') desk.go(desk.route.next, true);
@@ -32,7 +30,7 @@
       desk.begin(session.user);
     } catch (failed) {
       password = '';
-      error = failed instanceof ApiError ? failed.message : 'This host does not answer.';
+      error = failed instanceof ApiError ? failed.message : 'This host is not responding.';
     } finally {
       isAsking = false;
     }
@@ -40,16 +38,26 @@
 </script>
 
 <main id="main" class="login">
+  <p class="product"><Icon name="anchor" />Hafen</p>
   <form onsubmit={logIn}>
-    <h1>{about?.cluster ?? 'Hafen'}</h1>
-    <p>
-      {#if about?.host}You speak to {about.host}.{:else if about}The cluster's daemon on this host does not answer.{/if}
-      {#each about?.others.slice(0, 2) ?? [] as other, at (other.host)}
-        {at ? ' or ' : ''}<a href={desk.at(other.url)} target="_self">{other.host}</a>
-      {/each}
-      {#if about?.others.length}would do as well.{/if}
-    </p>
-    {#if desk.hasExpired}<p role="status"><b>Your session has ended.</b> Log in to continue where you were.</p>{/if}
+    <div>
+      <h1>Log in{about?.cluster ? ` to ${about.cluster}` : ''}</h1>
+      <p class="soft">
+        {#if about?.host}Connected to {about.host}.{:else if about}The daemon on this host is not responding.{/if}
+        {#if about?.others.length}Other hosts:{/if}
+        {#each about?.others.slice(0, 3) ?? [] as other, at (other.host)}{at ? ', ' : ''}<a
+            href={desk.at(other.url)}
+            target="_self"
+          >
+            {other.host}
+          </a>{/each}
+      </p>
+    </div>
+    {#if desk.hasExpired}
+      <p class="notice tone-warning" role="status">
+        <b>Your session has ended.</b> Log in to continue. Your batch is kept.
+      </p>
+    {/if}
     <label>
       User <input
         bind:value={user}
@@ -63,11 +71,63 @@
     <label>
       Password <input bind:value={password} name="password" type="password" autocomplete="current-password" required />
     </label>
-    {#if error}<p class="red" role="alert">{error}</p>{/if}
-    <button class="main" disabled={isAsking}>{isAsking ? 'Looking …' : 'Log in'}</button>
+    {#if error}<Problem {error} />{/if}
+    <button class="main" disabled={isAsking}>{isAsking ? 'Logging in…' : 'Log in'}</button>
     <p class="small">
-      For users of the group {about?.group ?? 'haclient'} on this host. Changes that you have not applied are kept.
-      {#if about?.certificate}Its certificate begins with <code>{about.certificate}</code>.{/if}
+      Use an account of the group {about?.group ?? 'haclient'} on this host.
+      {#if about?.certificate}The certificate's fingerprint begins with <code>{about.certificate}</code>.{/if}
     </p>
   </form>
+  <p class="version">Hafen {about?.version ?? ''} · <a href="/manual/" target="_blank">Manual</a></p>
 </main>
+
+<style>
+  .login {
+    display: grid;
+    grid-template-columns: minmax(0, 392px);
+    place-content: center;
+    gap: var(--s4);
+    margin-bottom: calc(-1 * var(--foot));
+    padding-bottom: 12vh;
+    background: var(--top-ground);
+  }
+  .product {
+    display: flex;
+    align-items: center;
+    justify-content: center;
+    gap: var(--s3);
+    color: var(--top-ink);
+    font: 600 2rem/2.5rem var(--sans);
+  }
+  .product :global(.icon) {
+    width: 32px;
+    height: 32px;
+    color: var(--brand);
+  }
+  form {
+    --control: 40px;
+    display: grid;
+    gap: var(--s4);
+    padding: var(--s5);
+    border: 1px solid var(--line);
+    border-radius: var(--radius-card);
+    background: var(--surface);
+    box-shadow: var(--shadow-raised);
+  }
+  label {
+    display: grid;
+    gap: var(--s1);
+    font-weight: 600;
+  }
+  input {
+    font-weight: 400;
+  }
+  .version,
+  .version a:hover {
+    color: var(--top-ink-2);
+    text-align: center;
+  }
+  .version a {
+    outline-color: var(--top-ink);
+  }
+</style>

@@ -1,7 +1,8 @@
 <script lang="ts">
   import { desk } from '../desk.svelte';
-  import { find, type Found } from '../model/find';
+  import { find, missingFeature, type Found } from '../model/find';
   import type { View } from '../model/types';
+  import { tasks } from '../tasks.svelte';
   import Icon from './Icon.svelte';
   import Modal from './Modal.svelte';
 
@@ -9,11 +10,12 @@
   let text = $state('');
   let chosen = $state(0);
   const found = $derived(find(view, text));
+  const missing = $derived(missingFeature(text));
   const at = $derived(Math.min(chosen, found.length - 1));
 
   function choose(target: Found): void {
-    if (target.proposal) desk.propose(target.proposal);
-    desk.go(target.href);
+    tasks.isDrawerOpen ||= !!target.opensTasks;
+    desk.choose(target);
   }
 
   function onKey(event: KeyboardEvent): void {
@@ -30,23 +32,24 @@
   }
 </script>
 
-<Modal label="Find or do" class="palette">
+<Modal label="Search" class="palette" isLight>
   <label>
     <Icon name="search" />
     <!-- svelte-ignore a11y_autofocus -->
     <input
       autofocus
       bind:value={text}
+      oninput={() => (chosen = 0)}
       onkeydown={onKey}
       role="combobox"
-      aria-label="Find or do"
-      aria-expanded="true"
+      aria-label="Search"
+      aria-expanded={found.length > 0}
       aria-controls="found"
-      aria-activedescendant="found-{at}"
-      placeholder="A name, a host, or what you want to do"
+      aria-activedescendant={found.length ? `found-${at}` : undefined}
+      placeholder="A VM, a host, a page or an action"
     />
   </label>
-  <ul id="found" role="listbox" aria-label="Found">
+  <ul id="found" role="listbox" aria-label="Results" hidden={found.length === 0}>
     {#each found as one, place (place)}
       <li role="presentation">
         <a
@@ -54,7 +57,7 @@
           role="option"
           aria-selected={place === at}
           class={[{ first: place === at }]}
-          href={one.href}
+          href={one.href ?? '#'}
           tabindex="-1"
           onclick={(event) => {
             event.preventDefault();
@@ -66,6 +69,8 @@
       </li>
     {/each}
   </ul>
-  {#if found.length === 0}<p>Nothing has that in its name</p>{/if}
-  <p><kbd>↑</kbd> <kbd>↓</kbd> choose <kbd>Enter</kbd> go <kbd>Esc</kbd> close</p>
+  {#if missing}
+    <p role="status">{missing.text} <a href={missing.manual} target="_blank">Read more in the manual</a></p>
+  {:else if found.length === 0}<p role="status">No results</p>{/if}
+  <p class="wide"><kbd>↑</kbd> <kbd>↓</kbd> select <kbd>Enter</kbd> open <kbd>Esc</kbd> close</p>
 </Modal>

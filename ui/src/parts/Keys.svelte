@@ -9,8 +9,8 @@
   });
 </script>
 
-<Modal label="Keys" class="keys">
-  <h2>Keys</h2>
+<Modal label="Keyboard shortcuts" class="keys">
+  <h2>Keyboard shortcuts</h2>
   <p>For everything else, <a href="/manual/" target="_blank">open the manual</a>.</p>
   <dl>
     {#each KEYS as [key, text] (key)}
@@ -18,6 +18,6 @@
       <dd>{text}</dd>
     {/each}
   </dl>
-  <label><input type="checkbox" bind:checked={isOn} /> Letters without Ctrl work as keys</label>
+  <label><input type="checkbox" bind:checked={isOn} /> Letters without Ctrl work as shortcuts</label>
   <button onclick={() => (desk.dialog = null)}>Close</button>
 </Modal>

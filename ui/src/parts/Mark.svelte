@@ -12,9 +12,9 @@
   aria-hidden={!label}
 >
   {#if mark === 'run'}
-    <circle cx="7" cy="7" r="3" fill="currentColor" />
+    <circle cx="7" cy="7" r="4.5" fill="currentColor" />
   {:else if mark === 'off'}
-    <circle cx="7" cy="7" r="3.25" fill="none" stroke="currentColor" stroke-width="1.5" />
+    <circle cx="7" cy="7" r="3.75" fill="none" stroke="currentColor" stroke-width="1.5" />
   {:else if mark === 'unknown'}
     <circle cx="7" cy="7" r="6.2" fill="none" stroke="currentColor" stroke-width="1.4" />
     <path

@@ -4,17 +4,24 @@
   import { menu, type Kind } from '../model/menu';
 
   let { name, kind, x, y }: { name: string; kind: Kind; x: number; y: number } = $props();
-  const WIDTH = 264;
+  const WIDTH = 248;
   const EDGE = 8;
-  const groups = $derived(cluster.view ? menu(cluster.view, kind, name) : []);
+  let showsAll = $state(false);
+  const all = $derived(cluster.view ? menu(cluster.view, kind, name) : []);
+  const groups = $derived(
+    all.map((group) => group.filter(({ isRare }) => showsAll || !isRare)).filter((group) => group.length),
+  );
   let box: HTMLDivElement;
 
   $effect(() => {
     const before = document.activeElement as HTMLElement | null;
-    box.style.left = `${Math.max(EDGE, Math.min(x, innerWidth - WIDTH - EDGE))}px`;
-    box.style.top = `${Math.max(EDGE, Math.min(y, innerHeight - box.offsetHeight - EDGE))}px`;
     items()[0]?.focus({ preventScroll: true });
     return () => before?.focus({ preventScroll: true });
+  });
+  $effect(() => {
+    void showsAll;
+    box.style.left = `${Math.max(EDGE, Math.min(x, innerWidth - WIDTH - EDGE))}px`;
+    box.style.top = `${Math.max(EDGE, Math.min(y, innerHeight - box.offsetHeight - EDGE))}px`;
   });
 
   function items(): HTMLButtonElement[] {
@@ -23,19 +30,21 @@
 
   function onKey(event: KeyboardEvent): void {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-    const all = items();
+    const buttons = items();
     if (step) {
       event.preventDefault();
-      all[(all.indexOf(document.activeElement as HTMLButtonElement) + step + all.length) % all.length]?.focus();
+      buttons[
+        (buttons.indexOf(document.activeElement as HTMLButtonElement) + step + buttons.length) % buttons.length
+      ]?.focus();
     }
     if (event.key === 'Tab') desk.menu = null;
-    const item = groups.flat().find(({ key }) => key === event.key.toUpperCase());
+    const item = all.flat().find(({ key }) => key === event.key.toUpperCase());
     if (item && !event.ctrlKey && !event.metaKey && !event.altKey) desk.choose(item);
   }
 </script>
 
 <!-- svelte-ignore a11y_interactive_supports_focus -->
-<div bind:this={box} class="menu" role="menu" aria-label="What can be done with {name}" onkeydown={onKey}>
+<div bind:this={box} class="menu" role="menu" aria-label="Actions for {name}" onkeydown={onKey}>
   <p>{name}</p>
   {#each groups as group, at (at)}
     {#if at}<hr />{/if}
@@ -44,8 +53,12 @@
         <span>
           {item.label}{#if item.why}<small>{item.why}</small>{/if}
         </span>
-        {#if item.key}<kbd>{item.key}</kbd>{/if}
+        {#if item.key}<kbd aria-hidden="true">{item.key}</kbd>{/if}
       </button>
     {/each}
   {/each}
+  {#if all.flat().some(({ isRare }) => isRare)}
+    <hr />
+    <button role="menuitem" onclick={() => (showsAll = !showsAll)}>{showsAll ? 'Fewer' : 'More'}</button>
+  {/if}
 </div>

@@ -2,10 +2,10 @@
   import { menuBelow } from '../keys';
   import Icon from './Icon.svelte';
 
-  /** The three dots of a row: the menu for who has no right button, or does not know of it. */
+  /** The button that opens the menu of a row. */
   let { name, tabindex }: { name: string; tabindex?: number } = $props();
 </script>
 
-<button class="dots" {tabindex} onclick={menuBelow} aria-label="What can be done with {name}">
+<button class="dots" {tabindex} onclick={menuBelow} aria-label="Actions for {name}">
   <Icon name="more" />
 </button>

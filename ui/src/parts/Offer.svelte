@@ -5,7 +5,7 @@
 </script>
 
 <Modal label="Changes from a link" class="offer" onclose={() => desk.answerOffer(false)}>
-  <h2>The link that you followed brings changes</h2>
+  <h2>Changes from a link</h2>
   <p>Add them only if they are yours, from the console of another host. Nothing is applied yet.</p>
   <ul>
     {#each desk.offered.proposals as proposal (proposal)}
@@ -16,7 +16,7 @@
     {/each}
   </ul>
   <div class="buttons">
-    <button class="main" onclick={() => desk.answerOffer(false)}>Ignore them</button>
-    <button onclick={() => desk.answerOffer(true)}>Add to my changes</button>
+    <button class="main" onclick={() => desk.answerOffer(false)}>Ignore</button>
+    <button onclick={() => desk.answerOffer(true)}>Add to batch</button>
   </div>
 </Modal>

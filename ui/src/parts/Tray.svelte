@@ -1,67 +1,91 @@
 <script lang="ts">
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { letters } from '../keys';
-  import { inLine, isAsNamed, isSafe as isSafeOutcome } from '../model/outcome';
+  import { outcomeTone, subjects, summary } from '../model/outcome';
+  import { words } from '../model/tray';
+  import { nextFailure } from '../model/verdict';
   import { moving } from '../moving.svelte';
   import Mark from './Mark.svelte';
 
+  /** The bar of the batch. It has no button to apply it, so that the whole preview is seen first. */
   const { proposals } = $derived(desk.draft);
-  const count = $derived(proposals.length);
-  /** A single change that was previewed and interrupts nothing needs no page of its own. */
-  const isSafe = $derived(count === 1 && desk.outcome && isSafeOutcome(desk.outcome));
-
-  function onKey(event: KeyboardEvent): void {
-    const isFree = !(event.target as Element).closest('input, textarea, select, dialog, .menu') && !desk.dialog;
-    const isPlain = event.key === 'a' && !event.ctrlKey && !event.metaKey && !event.altKey && letters.isOn;
-    if (!isSafe || !isFree || !isPlain || moving.name || desk.route.page === 'changes') return;
-    event.stopImmediatePropagation();
-    void desk.apply();
-  }
+  const { outcome, next, obstacle } = $derived(desk.preview);
+  const risk = $derived(outcome && next ? nextFailure(next, '', subjects(outcome, 'stops', 'nowhere')) : null);
+  const tone = $derived(obstacle ? 'bad' : outcome ? outcomeTone(outcome, risk?.isWorse) : 'neutral');
+  const changes = $derived((outcome?.changes.map((one) => one.words) ?? proposals.map(words)).join(' · '));
 </script>
 
-<svelte:window onkeydowncapture={onKey} />
-
 {#if desk.route.page === 'board' && desk.route.move}
-  <aside class="tray" aria-label="Your changes">
-    <Mark mark="plan" /><b>Where shall {moving.name} go?</b>
+  <aside class="tray" aria-label="Migration">
+    <Mark mark="plan" /><b>Choose a host for {moving.name}</b>
     <span class="what">
-      <span class="wide"><kbd>←</kbd> <kbd>→</kbd> choose, <kbd>Enter</kbd> takes it.</span> Nothing moves before you apply
-      it.
+      Nothing moves before you confirm. <span class="wide"><kbd>←</kbd> <kbd>→</kbd> <kbd>Enter</kbd></span>
     </span>
-    <a class="button" href={moving.back}>Leave {moving.names.length > 1 ? 'them' : 'it'} there <kbd>Esc</kbd></a>
+    <a class="button" href={moving.back}>Cancel <kbd aria-hidden="true">Esc</kbd></a>
   </aside>
-{:else if desk.applied}
-  <aside class="tray done" aria-label="Your changes">
-    <Mark mark="yes" /><b>Applied</b>
-    <span class={['what', { red: desk.applied.left }]}>
-      {desk.applied.left ?? desk.applied.words}
-    </span>
-    {#if desk.applied.undo.length}
-      {const { undo } = $derived(desk.applied)}
-      <button onclick={() => desk.propose(...undo)}>Undo…</button>
-    {/if}
-    <button class="quiet" onclick={() => (desk.applied = null)}>Close</button>
-  </aside>
-{:else if count}
-  <aside class="tray" aria-label="Your changes">
-    <Mark mark="plan" /><b>{count === 1 ? 'One change' : `${count} changes`}, not applied yet</b>
-    <span role="status" class={['what', { red: desk.obstacle }]}>
-      {desk.obstacle ?? (desk.outcome ? inLine(desk.outcome) : '')}
+{:else if proposals.length}
+  <aside class="tray" aria-label="Batch" inert={cluster.isCutOff}>
+    <Mark mark="plan" /><b>{proposals.length} change{proposals.length === 1 ? '' : 's'} in the batch</b>
+    <span class="what" role="status">
+      <span class="effect tone-{tone}">
+        {obstacle ?? (outcome ? summary(outcome) : 'Calculating…')}
+        {risk?.isWorse ? risk.text : ''}
+      </span>
+      {changes}
     </span>
     <button class="quiet" onclick={() => desk.withdraw(...proposals)}>Discard</button>
-    {#if isSafe}
-      <a class="button" href="/changes">Look</a>
-      <button class="main" disabled={desk.isApplying || cluster.isCutOff} onclick={() => desk.apply()}>
-        Apply <kbd>A</kbd>
-      </button>
-    {:else}
-      {#if count === 1 && proposals[0] && desk.outcome && isAsNamed(desk.outcome, proposals[0])}
-        <button disabled={desk.isApplying || cluster.isCutOff} onclick={() => desk.apply()}>
-          {desk.outcome.changes[0]?.words} now
-        </button>
-      {/if}
-      <a class="button main" href="/changes">Look and apply <kbd>A</kbd></a>
-    {/if}
+    <a class="button main" href="/changes">Review</a>
   </aside>
 {/if}
+
+<style>
+  .tray {
+    position: sticky;
+    bottom: var(--foot);
+    z-index: 5;
+    display: flex;
+    align-items: center;
+    gap: var(--s2);
+    min-height: 49px;
+    padding: var(--s2) var(--s4);
+    border-top: 2px solid var(--plan);
+    background: var(--plan-soft);
+  }
+  .what {
+    flex: 1;
+    min-width: 0;
+    margin-left: var(--s2);
+    overflow: hidden;
+    text-overflow: ellipsis;
+    white-space: nowrap;
+  }
+  .effect {
+    margin-right: var(--s2);
+    color: var(--tone);
+    font-weight: 600;
+  }
+  @media (min-width: 1101px) {
+    .tray {
+      margin-left: var(--tree);
+    }
+  }
+  @media (max-width: 700px) {
+    .tray {
+      display: grid;
+      grid-template-columns: 14px minmax(0, 1fr) auto;
+      gap: 0 var(--s2);
+    }
+    .what {
+      grid-area: 2 / 2;
+      max-height: 3lh;
+      margin: 0;
+      white-space: normal;
+    }
+    .quiet {
+      display: none;
+    }
+    .button {
+      grid-area: 1 / 3 / 3;
+    }
+  }
+</style>

@@ -1,10 +1,11 @@
 <script lang="ts">
   import type { Asked } from '../asked.svelte';
-  import Coded from './Coded.svelte';
+  import Loading from './Loading.svelte';
+  import Problem from './Problem.svelte';
 
-  /** Stands where an answer will. */
-  let { on }: { on: Asked<unknown> } = $props();
+  /** The loading state or the error of a request. Nothing once it has its answer. */
+  let { on, what = '' }: { on: Asked<unknown>; what?: string } = $props();
 </script>
 
-{#if on.error}<p class="red" role="alert"><Coded text={on.error} /></p>
-{:else if on.isWaiting && on.value === undefined}<p class="soft" role="status">Asking …</p>{/if}
+{#if on.error}<Problem error={on.error} retry={on.retry} />
+{:else if on.isWaiting && on.value === undefined}<Loading {what} />{/if}

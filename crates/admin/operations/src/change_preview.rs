@@ -71,7 +71,8 @@ impl ChangePreview {
     }
 
     /// The CIB that applying the changes commits.
-    pub(crate) fn committed(&self) -> &Cib {
+    #[must_use]
+    pub fn committed(&self) -> &Cib {
         self.goals.unheld.as_ref().unwrap_or(&self.after)
     }
 
@@ -123,10 +124,10 @@ impl ChangePreview {
 fn why_staying(one: &ResourceStatus, is_meant: bool) -> &'static str {
     let has = |mark: &str| one.marks.contains(&mark);
     match one.state {
-        _ if is_meant => "it goes on, and is not restarted if it fails",
+        _ if is_meant => "keeps running, but is not monitored or restarted",
         _ if has("blocked") => "the cluster cannot stop it before its failures are cleaned up",
         _ if has("unmanaged") || has("maintenance") || one.is_unmanaged => "the cluster leaves it alone",
-        "Starting" | "Stopping" | "Migrating" => "something is being done to it already",
+        "Starting" | "Stopping" | "Migrating" => "another operation is in progress",
         _ => "the cluster has no way to stop it now",
     }
 }
@@ -219,9 +220,9 @@ impl Cluster {
             goals.extend(goal.map(|goal| (place, goal)));
             if let (Some(was), ConcurrentChanges::Touched(theirs)) = (was, &others) {
                 let ours = touched(&was, &draft.cib(false)?).into_iter().map(|(_, one)| one);
-                // A text replaces whole objects, and so also what the same user has changed in another tab.
-                let is_text = matches!(proposal, Proposal::Configure { .. });
-                let is_changed = |one: &Conflict| theirs.get(one).is_some_and(|is_own| is_text || !is_own);
+                // These replace whole objects, and so also what the same user has changed in another tab.
+                let is_whole = matches!(proposal, Proposal::Configure { .. } | Proposal::Remove { .. });
+                let is_changed = |one: &Conflict| theirs.get(one).is_some_and(|is_own| is_whole || !is_own);
                 for one in ours.filter(|one| is_changed(one) && !settled.contains(&one.id)) {
                     disputed.entry(one).or_default().push(place);
                 }

@@ -110,23 +110,23 @@ impl Proposal {
                 format!("Move {resource} to {host} and hold it there {how_long} {until}")
             }
             Self::Ban { resource, host } => format!("Keep {resource} off {host}"),
-            Self::Maintain { resource } => format!("Maintenance mode for {resource}"),
-            Self::EndMaintenance { resource } => format!("End the maintenance of {resource}"),
+            Self::Maintain { resource } => format!("Pause HA for {resource} (maintenance)"),
+            Self::EndMaintenance { resource } => format!("Resume HA for {resource}"),
             Self::Translate => "Translate old names".to_owned(),
             Self::Configure { text, replaces } => rewriting::words(replaces, text),
-            Self::Clear { resource } => format!("Remove what moves of {resource} left behind"),
+            Self::Clear { resource } => format!("Clear the moves and bans of {resource}"),
             Self::Start { resource } => format!("Start {resource}"),
             Self::Stop { resource } => format!("Stop {resource}"),
             Self::Restart { resource } => format!("Restart {resource}"),
             Self::Manage { resource } => format!("Manage {resource} again"),
-            Self::Unmanage { resource } => format!("Leave {resource} alone"),
+            Self::Unmanage { resource } => format!("Unmanage {resource}"),
             Self::CleanUp { resource, host: None } => format!("Clean up the failures of {resource}"),
             Self::CleanUp { resource, host: Some(host) } => {
                 format!("Clean up the failures of {resource} on {host}")
             }
-            Self::Online { host } => format!("{host} carries resources again"),
-            Self::Standby { host } => format!("Standby for {host}"),
-            Self::Maintenance { host } => format!("Maintenance mode for {host}"),
+            Self::Online { host } => format!("Bring {host} online"),
+            Self::Standby { host } => format!("Evacuate {host} (standby)"),
+            Self::Maintenance { host } => format!("Pause HA on {host} (maintenance)"),
             Self::Remove { id } => format!("Remove {id}"),
             Self::Undo { version } => format!("Undo the change to {version}"),
         }

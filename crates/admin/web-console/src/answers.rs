@@ -23,6 +23,7 @@ pub(crate) enum RefusalCode {
     Changed,
     Conflict,
     Errors,
+    HostOn,
     Immutable,
     #[default]
     Invalid,
@@ -32,6 +33,7 @@ pub(crate) enum RefusalCode {
     NoAnswer,
     NoCheck,
     NoQuorum,
+    NotAvailable,
     NotFound,
     OtherSite,
     Outcome,
@@ -92,14 +94,14 @@ pub(crate) struct FormHelp {
 /// An object with conflicting changes.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ConflictView {
-    /// Its element.
+    /// The name of its XML element.
     element: String,
     id: String,
     /// The other user's version, in the crm language. `null` if it was deleted.
     theirs: Option<String>,
-    /// As these changes would make it.
+    /// The version that these changes would store.
     ours: Option<String>,
-    /// The places of the changes that touch it.
+    /// The indexes of the changes that modify the object.
     proposals: Vec<usize>,
 }
 
@@ -127,7 +129,7 @@ impl ApiError {
 
     pub(crate) fn too_many_attempts(wait: std::time::Duration) -> Self {
         let seconds = wait.as_secs().max(1);
-        let text = format!("Too many attempts: try again in {seconds} s");
+        let text = format!("Too many attempts. Try again in {seconds} s");
         Self {
             wait_seconds: Some(seconds),
             ..Self::new(StatusCode::TOO_MANY_REQUESTS, RefusalCode::TooMany, text)
@@ -173,6 +175,9 @@ impl From<Failure> for ApiError {
                     (StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::Invalid)
                 }
                 ErrorCode::Changed => (StatusCode::CONFLICT, RefusalCode::Changed),
+                // A refused confirmation is final, so clients must not retry it.
+                ErrorCode::HostOn => (StatusCode::CONFLICT, RefusalCode::HostOn),
+                ErrorCode::Conflict => (StatusCode::CONFLICT, RefusalCode::Conflict),
                 ErrorCode::NoQuorum => (StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoQuorum),
                 _ => (StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoAnswer),
             },
@@ -200,5 +205,21 @@ impl From<Failure> for ApiError {
         let Objection { text, in_form, remedy } = *objection;
         let helps = in_form != text || remedy.is_some();
         Self { form: helps.then(|| Box::new(FormHelp { message: in_form, remedy })), ..refused }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_client::ClientError;
+
+    use super::*;
+
+    #[test]
+    fn a_confirmation_that_a_fence_device_contradicts_is_a_conflict() {
+        let status = |kind| {
+            let refusal = hafen_api::Failure { kind, message: "refused".to_owned(), hint: String::new() };
+            ApiError::from(Failure::Daemon(ClientError::Refused(refusal))).status
+        };
+        assert_eq!([ErrorCode::HostOn, ErrorCode::Timeout].map(status), [409, 503]);
     }
 }

@@ -4,6 +4,8 @@
 //! `ui/` is Svelte with strict TypeScript. In `ui/src`, `model/` has the logic, which is tested without a browser, `*.svelte.ts` holds
 //! state, and `parts/`, `forms/` and `pages/` render. `schema.d.ts` is generated from `openapi.json`, and that from this crate.
 
+use std::sync::LazyLock;
+
 use axum::http::header::{CACHE_CONTROL, ETAG, IF_NONE_MATCH};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -14,22 +16,19 @@ use crate::server::{CONTENT_SECURITY_POLICY, file};
 /// Path, content type and content of a file.
 type Asset = (&'static str, &'static str, &'static [u8]);
 
-macro_rules! assets {
-    ($($path:literal: $kind:literal),* $(,)?) => {
-        &[$(($path, $kind, include_bytes!(concat!("../pages", $path)))),*]
-    };
-}
+/// All files of the folder `pages`, listed by `build.rs`.
+const ASSETS: &[Asset] = include!(concat!(env!("OUT_DIR"), "/assets.rs"));
 
-const ASSETS: &[Asset] = assets! {
-    "/index.html": "text/html; charset=utf-8",
-    "/assets/app.js": "text/javascript; charset=utf-8",
-    "/assets/app.css": "text/css; charset=utf-8",
-    "/console.html": "text/html; charset=utf-8",
-    "/assets/console.js": "text/javascript; charset=utf-8",
-    "/assets/console.css": "text/css; charset=utf-8",
-    "/assets/next.woff2": "font/woff2",
-    "/assets/mono.woff2": "font/woff2",
-};
+/// Identifies this build of the pages. File names are fixed, so an open page must reload before it loads a chunk of another build.
+pub(crate) static BUILD: LazyLock<String> = LazyLock::new(|| {
+    let tags: String = ASSETS.iter().map(|(.., bytes)| digest(bytes)).collect();
+    digest(tags.as_bytes())
+});
+
+fn digest(bytes: &[u8]) -> String {
+    let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
+    digest.as_ref().iter().take(12).map(|byte| format!("{byte:02x}")).collect()
+}
 
 /// The separate document that shows a VM's serial port or screen.
 const CONSOLE: &str = "/console.html";
@@ -50,16 +49,15 @@ pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Respo
     if let Some(name) = path.strip_prefix("/manual/") {
         return crate::manual::serve(name).await;
     }
-    let found = ASSETS.iter().find(|(own, ..)| *own == path);
+    let find = |path: &str| ASSETS.iter().find(|(own, ..)| *own == path);
+    let found = find(path);
     if found.is_none() && path.starts_with("/assets/") {
         return StatusCode::NOT_FOUND.into_response();
     }
-    let Some((_, kind, bytes)) = found.or(ASSETS.first()) else {
+    let Some((_, kind, bytes)) = found.or_else(|| find("/index.html")) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
-    let tag: String = digest.as_ref().iter().take(12).map(|byte| format!("{byte:02x}")).collect();
-    let tag = format!("\"{tag}\"");
+    let tag = format!("\"{}\"", digest(bytes));
     let is_known = headers.get(IF_NONE_MATCH).is_some_and(|known| known.as_bytes() == tag.as_bytes());
     let mut response = if is_known { StatusCode::NOT_MODIFIED.into_response() } else { file(kind, bytes) };
     if path == CONSOLE {
@@ -77,4 +75,20 @@ pub(crate) async fn serve(method: Method, uri: Uri, headers: HeaderMap) -> Respo
         response.headers_mut().insert(ETAG, tag);
     }
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_built_file_is_embedded() {
+        let built =
+            std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/pages/assets")).expect("the folder");
+        for entry in built.map(|entry| entry.expect("an entry")) {
+            let path = format!("/assets/{}", entry.file_name().to_string_lossy());
+            let embedded = ASSETS.iter().find(|(own, ..)| *own == path).map(|(.., bytes)| bytes.to_vec());
+            assert!(embedded == std::fs::read(entry.path()).ok(), "{path}");
+        }
+    }
 }

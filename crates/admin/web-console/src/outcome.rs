@@ -23,19 +23,22 @@ pub(crate) struct Outcome {
     pub(crate) lines: Vec<Line>,
     /// Findings that the crm shell would refuse to commit without force.
     pub(crate) errors: Vec<String>,
-    /// Why the access lists will refuse it.
+    /// The reason, if the user's role does not permit the changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) denied: Option<String>,
-    /// Whether something that runs is interrupted.
+    /// Whether a running resource is interrupted.
     pub(crate) interrupts: bool,
-    /// How many resources that run are stopped, for a while or for good. Clones and fence devices on a host that goes into standby are not counted.
+    /// The number of running resources that are stopped or restarted. Clones and fence devices on a host that goes into standby are not counted.
     pub(crate) stopped: usize,
-    /// The version of the configuration that it was found with.
+    /// The version of the configuration that the preview is based on.
     pub(crate) version: String,
-    /// Names this outcome: to apply the changes, say which one was seen.
+    /// Identifies this preview. The request that applies the changes must repeat it.
     pub(crate) seen: String,
     /// Whether an edit brings in old names of agents or options, for which `translate` is offered.
     pub(crate) has_old_names: bool,
+    /// A unified diff of the configuration in the crm language, if the changes edit, remove or undo objects. Secrets are hidden.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) diff: Option<String>,
 }
 
 /// A change in words.
@@ -43,7 +46,7 @@ pub(crate) struct Outcome {
 #[schema(as = ChangeWords)]
 pub(crate) struct ChangeDescription {
     words: String,
-    /// The same for the crm shell, where that has words for it.
+    /// The equivalent command of the crm shell, if there is one.
     command: Option<String>,
 }
 
@@ -55,9 +58,9 @@ pub(crate) struct Line {
     pub(crate) subject: String,
     pub(crate) from: Option<String>,
     pub(crate) to: Option<String>,
-    /// Why, or what else there is to say.
+    /// The reason, or further details.
     pub(crate) reason: Option<String>,
-    /// It is wanted, and cannot be done now.
+    /// Whether the action is planned, but not possible now.
     pub(crate) is_blocked: bool,
 }
 
@@ -67,16 +70,16 @@ pub(crate) struct Line {
 pub(crate) enum Kind {
     /// A host is fenced.
     Fenced,
-    /// It would not run any more.
+    /// A resource has no host left to run on.
     Nowhere,
-    /// It stays on a host that nothing is to run on.
+    /// A resource cannot leave a host that is being emptied.
     Stays,
     Stops,
-    /// It is stopped, and started there or elsewhere.
+    /// A resource is restarted, on the same host or another.
     Restarts,
     MovesLive,
     Starts,
-    /// It changes in another way: promoted, reloaded.
+    /// A resource changes in another way, such as a promotion or reload.
     Changes,
     /// The resource stays unmanaged on a host in maintenance mode.
     LeftAlone,
@@ -105,11 +108,11 @@ impl Outcome {
             change_preview.caveats(proposals).into_iter().map(|text| reason_line(Kind::Warning, "", text)),
         );
         if preview.is_last_host {
-            let text = "no host is left that may run resources".to_owned();
+            let text = "no host would be left to run resources".to_owned();
             lines.push(reason_line(Kind::Unprotected, "", text));
         }
         if change_preview.is_unchecked {
-            let text = "others have changed the configuration since, and what they changed is not on record";
+            let text = "the configuration has changed meanwhile, and these changes could not be checked for conflicts";
             lines.push(reason_line(Kind::Warning, "", text.to_owned()));
         }
         let is_edited = proposals.iter().any(|one| matches!(one, Proposal::Configure { .. }));
@@ -140,6 +143,7 @@ impl Outcome {
             version,
             seen,
             has_old_names: is_edited && has_old_names(change_preview, proposals),
+            diff: None,
         }
     }
 }

@@ -8,13 +8,16 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use hafen_cib::acl;
+use hafen_operations::power::PowerAction;
+use hafen_operations::tasks::TaskId;
 use hafen_operations::{
     ChangePreview, Cluster, Failure, PROPOSALS_MAXIMUM, Proposal, ProposalError, StrandedResources,
 };
-use hafen_vm_config::virtual_machines;
+use hafen_vm_config::{virtual_machine, virtual_machines};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::configuration::shown;
 use crate::access::User;
 use crate::answers::{ApiError, RefusalCode};
 use crate::outcome::{Outcome, fingerprint};
@@ -24,6 +27,8 @@ use crate::server::Console;
 const APPLIED_WITHIN: Duration = Duration::from_secs(45);
 /// Limit of attempts to apply changes when concurrent changes are committed first.
 const ATTEMPTS: u32 = 20;
+/// Time after which the diff algorithm settles for an approximate result.
+const DIFF_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Changes to preview or apply.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
@@ -34,19 +39,19 @@ pub(crate) struct ProposalsRequest {
     /// language, and the ids of the objects that it `replaces`.
     #[schema(value_type = Vec<Object>)]
     proposals: Vec<Proposal>,
-    /// The version of the configuration that they were thought of with.
+    /// The version of the configuration that the changes are based on.
     #[serde(default)]
     since: Option<String>,
     /// The ids of objects with concurrent changes, which these changes override.
     #[serde(default)]
     settled: Vec<String>,
-    /// The outcome that was seen. It is needed to apply them.
+    /// The `seen` of the preview. It is needed to apply the changes.
     #[serde(default)]
     seen: Option<String>,
-    /// How many resources will be stopped, in the words of who applies it; needed where it is more than one.
+    /// The number of resources that will be stopped, as a confirmation. It is needed if there is more than one.
     #[serde(default)]
     stops: Option<usize>,
-    /// Apply them although the outcome has `errors`.
+    /// Whether to apply the changes although the preview has `errors`.
     #[serde(default)]
     force: bool,
 }
@@ -88,12 +93,12 @@ impl NextFailure {
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Applied)]
 pub(crate) struct ApplyResponse {
-    /// The version of the configuration that it led to, to undo it; nothing where that did not change.
+    /// The resulting version of the configuration, for an undo. `null` if the configuration did not change.
     version: Option<String>,
     outcome: Outcome,
     /// Errors of the steps that accompany the change of the configuration.
     left: Option<String>,
-    /// The IDs of the tasks that finish the moves and restarts.
+    /// The IDs of the tasks that finish the moves and restarts, and that follow the starts and stops of VMs.
     tasks: Vec<String>,
 }
 
@@ -102,7 +107,7 @@ pub(crate) fn change_preview(
     proposed: &ProposalsRequest,
 ) -> Result<ChangePreview, ApiError> {
     if proposed.proposals.len() > PROPOSALS_MAXIMUM {
-        let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
+        let text = format!("A batch has at most {PROPOSALS_MAXIMUM} changes. Apply some of them first");
         return Err(ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TooMany, text));
     }
     cluster.preview_changes(&proposed.proposals, proposed.since.as_deref(), &proposed.settled).map_err(
@@ -112,7 +117,7 @@ pub(crate) fn change_preview(
             }
             ProposalError::Failed(failure) => failure.into(),
             ProposalError::Conflict(disputed) => {
-                let text = "The same was changed meanwhile";
+                let text = "Another change has modified the same objects";
                 let refused = ApiError::new(StatusCode::CONFLICT, RefusalCode::Conflict, text);
                 ApiError { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
             }
@@ -131,8 +136,51 @@ fn too_large(cluster: &mut Cluster, ChangePreview { before, after, .. }: &Change
         status.and_then(|status| status.hosts.iter().map(|host| host.memory_mib).collect::<Option<Vec<_>>>());
     let Some(largest) = sizes.into_iter().flatten().max() else { return Vec::new() };
     let over = changed.into_iter().filter(|(_, mib)| *mib > largest);
-    over.map(|(vm, mib)| format!("{vm} would have {mib} MiB of memory, and the largest host has {largest}"))
-        .collect()
+    over.map(|(vm, mib)| {
+        format!("{vm} would have {mib} MiB of memory, and the largest host has {largest} MiB")
+    })
+    .collect()
+}
+
+/// Returns the diff of the configuration, if a proposal edits objects whose effect its words do not show.
+fn diff(change_preview: &ChangePreview, proposals: &[Proposal]) -> Option<String> {
+    use Proposal::{Configure, Remove, Translate, Undo};
+    if !proposals.iter().any(|one| matches!(one, Configure { .. } | Remove { .. } | Translate | Undo { .. }))
+    {
+        return None;
+    }
+    let (before, after) = (shown(&change_preview.before, []), shown(change_preview.committed(), []));
+    let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&before, &after);
+    Some(diff.unified_diff().context_radius(1).to_string()).filter(|text| !text.is_empty())
+}
+
+/// Submits tasks that follow the starts and stops of VMs to their outcome. The changes are applied already, and take effect
+/// without these tasks, so a failure to submit one is only logged.
+fn follow_power(
+    cluster: &mut Cluster,
+    change_preview: &ChangePreview,
+    proposals: &[Proposal],
+) -> Vec<TaskId> {
+    let mut tasks = Vec::new();
+    for action in [PowerAction::Start, PowerAction::Stop] {
+        let named = proposals.iter().filter_map(|one| match (one, action) {
+            (Proposal::Start { resource }, PowerAction::Start) => Some(resource.as_str()),
+            (Proposal::Stop { resource }, PowerAction::Stop) => Some(resource.as_str()),
+            _ => None,
+        });
+        let vms: Vec<&str> =
+            named.filter(|name| virtual_machine(&change_preview.after, name).is_some()).collect();
+        if vms.is_empty() || !cluster.runs_tasks().unwrap_or(false) {
+            continue;
+        }
+        match cluster.submit_power(&vms, action) {
+            Ok(submitted) => tasks.extend(submitted.into_iter().map(|task| task.id)),
+            Err(failure) => {
+                tracing::warn!("no task follows the start or stop of {}: {failure}", vms.join(", "))
+            }
+        }
+    }
+    tasks
 }
 
 /// Builds the preview for the user `name`, including checks of VM memory, fencing after maintenance mode, and ACLs.
@@ -143,6 +191,12 @@ fn outcome_for(
     proposed: &ProposalsRequest,
 ) -> Outcome {
     let mut outcome = Outcome::of(change_preview, &proposed.proposals);
+    outcome.diff = diff(change_preview, &proposed.proposals);
+    if let Some(diff) = &outcome.diff {
+        // A confirmation covers only the lines that the user has seen being replaced.
+        let replaced: Vec<&str> = diff.lines().filter(|line| line.starts_with('-')).collect();
+        outcome.seen = fingerprint(&(&outcome.seen, replaced));
+    }
     let mut errors = too_large(cluster, change_preview);
     errors.extend(hafen_operations::fencings_after_maintenance(
         &change_preview.before,
@@ -154,9 +208,7 @@ fn outcome_for(
         let user = acl::User { name: name.to_owned(), groups };
         outcome.denied = change_preview.denied_to(&user);
         if change_preview.locks_out(&user) {
-            errors.push(format!(
-                "{name}, you could not take this back. First give yourself a role that may change everything"
-            ));
+            errors.push(format!("This would lock {name} out. Give yourself the role Administrator first"));
         }
     }
     if !errors.is_empty() {
@@ -196,7 +248,7 @@ pub(crate) async fn next_failure(
         .map(Json)
 }
 
-/// Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made.
+/// Applies changes, all or none. Nothing is changed unless their preview still matches `seen`.
 #[utoipa::path(post, path = "/api/v1/proposals/apply", request_body = ProposalsRequest,
     responses((status = 200, body = ApplyResponse), (status = 409, body = ApiError), (status = 422, body = ApiError)))]
 pub(crate) async fn apply(
@@ -211,25 +263,28 @@ pub(crate) async fn apply(
             let change_preview = change_preview(cluster, &proposed)?;
             let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &change_preview, &proposed))?;
             if began.elapsed() > APPLIED_WITHIN {
-                let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
+                let text = "The preview timed out, and nothing was changed. Try fewer changes at a time";
                 return Err(ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, text));
             }
             let made = match cluster.apply_proposals(&proposed.proposals, &change_preview) {
                 // Another change came first. Retry, and check that the outcome is still the confirmed one.
                 Err(Failure::Outdated) => continue,
                 made => made.map_err(|failure| match (ApiError::from(failure), outcome.denied.clone()) {
-                    (refused, Some(message)) if refused.kind == RefusalCode::Permission => ApiError { message, ..refused },
+                    (refused, Some(message)) if refused.kind == RefusalCode::Permission => {
+                        ApiError { message, ..refused }
+                    }
                     (refused, _) => refused,
                 })?,
             };
             // The change is applied. Log it, even if the browser has stopped waiting.
             let words: Vec<String> = proposed.proposals.iter().map(Proposal::words).collect();
             who.note(format_args!("applied: {}", words.join("; ")));
+            let following = follow_power(cluster, &change_preview, &proposed.proposals);
             return Ok(ApplyResponse {
                 version: made.version,
                 outcome,
                 left: failure_text(&made.left),
-                tasks: made.tasks.iter().map(ToString::to_string).collect(),
+                tasks: made.tasks.iter().chain(&following).map(ToString::to_string).collect(),
             });
         }
         Err(Failure::Overtaken.into())
@@ -252,7 +307,7 @@ fn agreed(proposed: &ProposalsRequest, outcome: Outcome) -> Result<Outcome, ApiE
     if proposed.seen.is_none() {
         return refused(
             RefusalCode::Outcome,
-            "`seen` is missing: repeat the request with that of this outcome",
+            "The field seen is missing. Repeat the request with the value from this preview",
             outcome,
         );
     }
@@ -262,7 +317,7 @@ fn agreed(proposed: &ProposalsRequest, outcome: Outcome) -> Result<Outcome, ApiE
     if !outcome.errors.is_empty() && !proposed.force {
         return refused(
             RefusalCode::Errors,
-            "This configuration has errors: correct them, or apply it with force",
+            "The configuration has errors. Correct them, or apply it with force",
             outcome,
         );
     }

@@ -23,16 +23,20 @@ const WORD_BYTES_MAXIMUM: usize = 512;
 /// Public information about the console.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct AboutConsole {
-    /// The cluster's name; nothing while the daemon does not answer.
+    /// The cluster's name. `null` while the daemon does not respond.
     cluster: Option<String>,
     /// The host that answers.
     host: Option<String>,
     /// The beginning of the certificate's SHA-256.
     certificate: Option<String>,
-    /// Whose users may log in.
+    /// The group whose members may log in.
     group: &'static str,
     /// The consoles of the other hosts.
     others: Vec<OtherConsole>,
+    /// Hafen's version on this host.
+    version: &'static str,
+    /// Changes whenever the files of the pages do.
+    build: String,
 }
 
 /// The console of another host.
@@ -61,7 +65,8 @@ pub(crate) async fn about(State(console): State<Arc<Console>>) -> Json<AboutCons
     let others = console.others().iter().filter(|(name, _)| Some(name) != host.as_ref());
     let others = others.map(|(host, url)| OtherConsole { host: host.clone(), url: url.clone() }).collect();
     let certificate = console.fingerprint().map(str::to_owned);
-    Json(AboutConsole { cluster, host, certificate, group: GROUP, others })
+    let (version, build) = (env!("CARGO_PKG_VERSION"), crate::assets::BUILD.clone());
+    Json(AboutConsole { cluster, host, certificate, group: GROUP, others, version, build })
 }
 
 /// Begins a session. Its token comes as a cookie.
@@ -105,13 +110,17 @@ pub(crate) async fn log_in(
         }
         Verdict::Unknown(why) => {
             tracing::error!("passwords cannot be checked: {why}");
-            let text = "Passwords cannot be checked now: the console's log on this host says why";
+            let text = "Passwords cannot be checked now. The console's log on this host has the reason";
             return Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::NoCheck, text));
         }
     };
     let token = console.sessions().begin(&who, password_digest, Instant::now());
     let token = token.ok_or_else(|| {
-        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, RefusalCode::Random, "No random numbers")
+        ApiError::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            RefusalCode::Random,
+            "The system provides no random numbers",
+        )
     })?;
     who.note("logged in");
     let mut response = Json(SessionView { user }).into_response();
@@ -146,7 +155,7 @@ pub(crate) async fn log_out(
     response
 }
 
-/// Whose session it is.
+/// Returns the user of the session.
 #[utoipa::path(get, path = "/api/v1/session", responses((status = 200, body = SessionView), (status = 401, body = ApiError)))]
 pub(crate) async fn session(user: User) -> Json<SessionView> {
     Json(SessionView { user: user.name })

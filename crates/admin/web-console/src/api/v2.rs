@@ -50,6 +50,7 @@ pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Con
         (Method::GET, "/api/v2/tasks", Session, get(tasks::list)),
         (Method::GET, "/api/v2/tasks/{id}", Session, get(tasks::show)),
         (Method::POST, "/api/v2/tasks/{id}/cancel", Operator, post(tasks::cancel)),
+        (Method::POST, "/api/v2/tasks/{id}/resume", Operator, post(tasks::resume)),
     ]
 }
 
@@ -129,7 +130,7 @@ fn invalid(message: impl Into<String>) -> ApiError {
 }
 
 /// Returns the entity tag of a resource's settings, with its quotes.
-fn etag(settings: &impl Serialize) -> String {
+pub(super) fn etag(settings: &impl Serialize) -> String {
     format!("\"{}\"", crate::outcome::fingerprint(settings))
 }
 

@@ -130,6 +130,22 @@ fn a_preview_names_an_edit_in_another_tab_and_a_vm_that_fits_nowhere() {
     assert_eq!(parsed(&refused)["conflicts"][0]["id"], "web", "{refused:?}");
     assert_eq!(preview(json!({ "change": "stop", "resource": "web" })).status, 200, "it overwrites nothing");
 
+    let post = |path: &str, seen: &Value| {
+        let body = json!({ "proposals": [edit(3)], "since": since, "settled": ["web"], "seen": seen });
+        console.ask(&session, &format!("POST /api/v1/proposals/{path}"), &body.to_string())
+    };
+    let settled_preview = parsed(&post("consider", &Value::Null));
+    let diff = settled_preview["diff"].as_str().expect("a diff");
+    let has = |sign: char, text: &str| diff.lines().any(|line| line.starts_with(sign) && line.contains(text));
+    assert!(has('-', "fake=2") && has('+', "fake=3"), "{diff}");
+    hafen(&lab, "crm resource param web set fake 4");
+    settled(&lab);
+    let unseen = post("apply", &settled_preview["seen"]);
+    assert_eq!(parsed(&unseen)["kind"], "outcome", "it would replace a value that was not shown: {unseen:?}");
+
+    let circular = json!({ "change": "configure", "text": "colocation apart -inf: web web" });
+    let errors = parsed(&preview(circular))["errors"].to_string();
+    assert!(errors.contains("relative to itself"), "{errors}");
     let huge = json!({ "change": "configure", "text": "primitive vm ocf:hafen:qemu params kernel=/k memory=16000000" });
     let errors = parsed(&preview(huge))["errors"].to_string();
     assert!(errors.contains("the largest host has"), "{errors}");

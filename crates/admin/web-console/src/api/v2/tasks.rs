@@ -1,4 +1,4 @@
-//! Lists, awaits and cancels tasks.
+//! Lists, awaits, cancels and resumes tasks.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -35,9 +35,14 @@ pub(crate) struct TaskView {
     user: String,
     /// The VMs and other resources that it works on.
     resources: Vec<String>,
+    /// The hosts that it works on.
+    hosts: Vec<String>,
     /// `queued`, `running`, `halted`, `undoing`, `succeeded`, `failed` or `cancelled`.
     state: &'static str,
     is_ended: bool,
+    /// Whether a cancel would take effect at the current step. Otherwise it waits for a step that allows it.
+    can_cancel: bool,
+    is_cancel_requested: bool,
     /// The host that runs it, or ran it last.
     host: Option<String>,
     created_ms: u64,
@@ -91,6 +96,10 @@ impl From<Task> for TaskView {
             Subject::Resource(name) | Subject::Shared(name) => Some(name),
             _ => None,
         };
+        let host = |subject: &Subject| match subject {
+            Subject::Host(name) => Some(name.clone()),
+            _ => None,
+        };
         let log = task.log.into_iter().map(|line| TaskLogLine {
             time_ms: line.wall_ms,
             is_warning: line.level == LogLevel::Warning,
@@ -101,9 +110,12 @@ impl From<Task> for TaskView {
             kind: task.kind.as_str(),
             title: task.title,
             user: task.user,
+            hosts: task.subjects.iter().filter_map(host).collect(),
             resources: task.subjects.into_iter().filter_map(resource).collect(),
             state: task.state.as_str(),
             is_ended: task.state.is_ended(),
+            can_cancel: task.can_cancel,
+            is_cancel_requested: task.is_cancel_requested,
             host: task.host,
             created_ms: task.created_ms,
             ended_ms: task.ended_ms,
@@ -188,4 +200,20 @@ pub(crate) async fn cancel(
     });
     let task = task.await?;
     Ok(Json(awaited(&console, &user, task, deadline).await.into()))
+}
+
+/// Resumes a halted task. That needs the right to submit the task.
+#[utoipa::path(post, path = "/api/v2/tasks/{id}/resume", operation_id = "resume_task", params(("id" = String, Path)),
+    responses((status = 200, body = TaskView), (status = 404, body = ApiError), (status = 422, body = ApiError)))]
+pub(crate) async fn resume(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(id): Path<String>,
+) -> Result<Json<TaskView>, ApiError> {
+    let id = task_id(&id)?;
+    let task = console.audited(&user, format!("resume the task {id}"), move |cluster| {
+        cluster.resume_task(id)?;
+        Ok(cluster.task(id)?)
+    });
+    Ok(Json(task.await?.into()))
 }

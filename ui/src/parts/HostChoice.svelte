@@ -1,0 +1,136 @@
+<script lang="ts">
+  import { untrack } from 'svelte';
+
+  import { api } from '../api';
+  import { asked } from '../asked.svelte';
+  import type { Action } from '../model/action';
+  import { memory } from '../model/format';
+  import { hostMemory } from '../model/memory';
+  import { targetOf, targetOfSeveral, type Target } from '../model/targets';
+  import type { Proposal, View } from '../model/types';
+  import type { Preview } from '../preview.svelte';
+  import State from './State.svelte';
+  import Waiting from './Waiting.svelte';
+
+  /** Chooses the target of a migration, with each host's answer. */
+  type Props = {
+    view: View;
+    action: Action & { kind: 'migrate' };
+    preview: Preview;
+    onchoose: (proposals: Proposal[]) => void;
+  };
+  let { view, action, preview, onchoose }: Props = $props();
+
+  const HOLDS = { '2h': '2 hours', '8h': '8 hours', '1d': 'a day', '7d': 'a week' };
+  const targets = asked(
+    () => action.vms,
+    async (vms): Promise<Target[]> => {
+      const [first = ''] = vms;
+      if (vms.length > 1) return (await api.placesTogether(vms)).map(targetOfSeveral);
+      return (await api.places(first)).map((place) => targetOf(first, place));
+    },
+  );
+  const free = $derived(
+    untrack(() => new Map(Object.keys(view.hosts).map((host) => [host, hostMemory(view, host).freeMib]))),
+  );
+  const eligible = $derived(targets.value?.filter(({ fit }) => fit.length) ?? []);
+  const roomiest = $derived(
+    eligible.toSorted((one, other) => (free.get(other.host) ?? 0) - (free.get(one.host) ?? 0))[0],
+  );
+
+  let picked = $state(untrack(() => action.host));
+  let until = $state(untrack(() => action.until ?? ''));
+  const chosen = $derived(picked ? eligible.find(({ host }) => host === picked) : roomiest);
+  const wouldLeave = $derived(preview.refusal.kind === 'would-leave');
+
+  $effect(() => {
+    const move = (resource: string): Proposal => ({
+      change: 'move',
+      resource,
+      host: chosen?.host ?? '',
+      ...(until && { until }),
+    });
+    const proposals = chosen?.fit.map(move) ?? [];
+    untrack(() => onchoose(proposals));
+  });
+</script>
+
+<Waiting on={targets} what="the hosts" />
+{#if targets.value}
+  <fieldset>
+    <legend>Target host</legend>
+    <div class="targets">
+      {#each targets.value as { host, fit, answer, reasons } (host)}
+        {const freeMib = $derived(free.get(host))}
+        <label class={{ chosen: chosen?.host === host }}>
+          <input
+            type="radio"
+            name="target"
+            disabled={!fit.length}
+            checked={chosen?.host === host}
+            onchange={() => (picked = host)}
+          />
+          <b>{host}</b>
+          <State {...answer} />
+          {#if freeMib != null}<small class="room">{memory(Math.max(0, freeMib))} free</small>{/if}
+          {#if reasons}<small class="reasons">{reasons}</small>{/if}
+        </label>
+      {/each}
+    </div>
+  </fieldset>
+  {#if eligible.length === 0}<p class="notice tone-warning">No other host is eligible.</p>{/if}
+  {#if wouldLeave || until}
+    <label class="confirmation">
+      Keep it on the target for
+      <select bind:value={until}>
+        <option value="">no fixed time</option>
+        {#each Object.entries(HOLDS) as [value, text] (value)}<option {value}>{text}</option>{/each}
+      </select>
+    </label>
+  {/if}
+{/if}
+
+<style>
+  fieldset {
+    min-width: 0;
+    padding: 0;
+    border: 0;
+  }
+  legend {
+    padding: 0 0 var(--s1);
+    font-weight: 600;
+  }
+  .targets {
+    max-height: 216px;
+    overflow-y: auto;
+    border: 1px solid var(--line);
+    border-radius: var(--radius);
+  }
+  .targets label {
+    display: flex;
+    flex-wrap: wrap;
+    align-items: center;
+    gap: 0 var(--s2);
+    min-height: var(--row);
+    padding: 6px var(--s3);
+  }
+  .targets label + label {
+    border-top: 1px solid var(--line);
+  }
+  .targets label:has(:enabled) {
+    cursor: pointer;
+  }
+  .chosen {
+    background: var(--accent-soft);
+  }
+  input {
+    margin: 0;
+  }
+  .room {
+    margin-left: auto;
+  }
+  .reasons {
+    flex: 1 0 100%;
+    padding-left: var(--s5);
+  }
+</style>
