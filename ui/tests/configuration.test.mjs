@@ -281,7 +281,7 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
   await page.locator('.activity li', { hasText: 'removed the rule' }).first().getByText('Before and after').click();
   await page.locator('del').getByText('location there').waitFor();
   await looks('history');
-  await page.getByRole('link', { name: 'Checks' }).click();
+  await page.getByRole('link', { name: 'Checks', exact: true }).click();
   await says(page, 'is last');
   await page
     .locator('.findings li', { hasText: 'host3' })
@@ -290,7 +290,7 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
   await looks('checks');
 });
 
-test('meatware asks for a word on the board', async () => {
+test('meatware asks for a confirmation on the Overview', async () => {
   hafen('crm_resource', '--wait');
   hafen('crm', 'configure', 'fencing_topology', 'meatware');
   hafen('lab', 'kill', 'host2');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { faults, hafen, logIn, open, url } from './pages.mjs';
+import { dialog, faults, hafen, logIn, open, url } from './pages.mjs';
 
 const MARKUP = '<img class=injected src=x onerror=alert(1)>';
 const IN_XML = MARKUP.replace('<', '&lt;').replace('>', '&gt;');
@@ -27,24 +27,26 @@ test("an agent's reason and output", async () => {
   await failure.getByText('Details').click();
   await shows('reason');
   await shows('output');
-  await page.getByRole('link', { name: 'History' }).click();
+  await page.getByRole('link', { name: 'History', exact: true }).click();
   await shows('reason');
 });
 
 test('descriptions, parameters and attributes', async () => {
-  await page.goto(`${url}/resource/shop`);
+  await page.goto(`${url}/resource/shop/configuration`);
   await shows('description');
   await shows('parameter');
   hafen('crm_attribute', '-N', 'host2', '-n', 'location', '-v', `${MARKUP}rack`);
-  await page.getByRole('link', { name: 'host2' }).click();
+  await page.locator('.tree a[data-name=host2]').click();
   await shows('rack');
 });
 
 test('a resource has the whole menu, and the preview of its clean-up says that it starts', async () => {
   await page.goto(`${url}/resource/shop`);
-  await page.getByRole('button', { name: 'More' }).click();
-  await page.getByRole('menuitem', { name: 'Clean up its failures…' }).click();
-  await page.getByText(/shop starts on host\d/).waitFor();
+  await page.getByRole('button', { name: 'More', exact: true }).click();
+  await page.getByRole('menuitem', { name: 'Clean up failures…' }).click();
+  await dialog(page)
+    .locator('.outcome li', { hasText: /Start\s*shop on host\d/ })
+    .waitFor();
 });
 
 test('names in the configuration and in addresses', async () => {

@@ -116,6 +116,7 @@ test('a constraint is a sentence that says the same again, or else stays text', 
     'a never runs on hosts where pingd is not set or pingd is at most 0.',
   );
   expect(described('colocation c inf: a b:Promoted')).toBe('a runs only where the promoted b runs.');
+  expect(described('colocation c -inf: _rsc_set_ a b')).toBe('a and b never run together.');
   expect(described('colocation c inf: a b c')).toBe('a, b and c run together.');
   expect(described('colocation c 1000000: a b node-attribute=site')).toBe(
     'a runs only where b runs (on any host with the same site).',

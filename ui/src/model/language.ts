@@ -7,6 +7,9 @@ export const DROPPED = '??????';
 /** A gap that is not filled yet. */
 export const GAP = '?';
 
+/** Marks the two resources of a constraint as a resource set. */
+export const SET_MARK = '_rsc_set_';
+
 export interface Word {
   /** The source text. */
   raw: string;
@@ -163,7 +166,7 @@ export function named(words: readonly Word[]): string[] {
   const end = kind === 'location' ? head.findIndex(({ raw }) => raw === 'rule' || raw.endsWith(':')) : -1;
   const names = head
     .slice(0, end < 0 ? undefined : end)
-    .filter(({ name, raw }) => !name && !/:$|^[[\](){}]$/.test(raw));
+    .filter(({ name, raw }) => !name && raw !== SET_MARK && !/:$|^[[\](){}]$/.test(raw));
   return names.map(({ text }) => text.replace(/:\w+$/, ''));
 }
 

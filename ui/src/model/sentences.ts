@@ -1,6 +1,6 @@
 /** Constraints as sentences with gaps, and their effects. A constraint that fits no sentence stays text. */
 import { names } from './format';
-import { GAP, kindOf, pairsOf, pair, word, type Word } from './language';
+import { GAP, kindOf, pairsOf, pair, SET_MARK, word, type Word } from './language';
 
 /** A resource in a constraint, with a role or an action. */
 export interface Member {
@@ -21,6 +21,8 @@ export interface Sentence {
   /** A score, a host attribute that holds one, or the kind of an order. */
   score: string;
   members: Member[];
+  /** Whether the members are a resource set even if there are only two. */
+  isMarkedSet?: true;
   /** A location has a host or conditions. */
   host: string;
   conditions: Condition[];
@@ -57,8 +59,9 @@ const TOGETHER = {
   '-inf': 'never run together',
 };
 
-/** Three or more resources in a colocation are a set: each is placed with the previous one. */
-export const isSet = ({ kind, members }: Sentence) => kind === 'colocation' && members.length > 2;
+/** Whether a colocation is a resource set, in which each resource is placed relative to the previous ones. */
+export const isSet = ({ kind, members, isMarkedSet }: Sentence) =>
+  kind === 'colocation' && (members.length > 2 || !!isMarkedSet);
 
 export function verbs(sentence: Sentence): Record<string, string> {
   const all: Record<string, string> = isSet(sentence) ? TOGETHER : STRENGTHS[sentence.kind];
@@ -120,8 +123,10 @@ export function sentenceOf(words: readonly Word[]): Sentence | null {
   const score = (otherwise: string) => (rest[0]?.endsWith(':') ? (rest.shift() ?? '').slice(0, -1) : otherwise);
   const base = { kind, id, options, host: '', conditions: [], joiner: 'and' } satisfies Partial<Sentence>;
   if (kind !== 'location') {
-    const found = { ...base, score: score(kind === 'order' ? 'Mandatory' : 'inf'), members: rest.map(member) };
-    return rest.length > 1 ? found : null;
+    const given = score(kind === 'order' ? 'Mandatory' : 'inf');
+    const members = rest.filter((text) => text !== SET_MARK).map(member);
+    const mark = rest[0] === SET_MARK && { isMarkedSet: true as const };
+    return members.length > 1 ? { ...base, score: given, members, ...mark } : null;
   }
   const members = [member(rest.shift() ?? '')];
   if (rule < 0) return rest.length === 2 ? { ...base, members, score: score('inf'), host: rest[0] ?? '' } : null;
@@ -130,14 +135,25 @@ export function sentenceOf(words: readonly Word[]): Sentence | null {
   return found && { ...base, members, score: given, ...found };
 }
 
-export function wordsOf({ kind, id, score, members, host, conditions, joiner, options }: Sentence): Word[] {
+export function wordsOf({
+  kind,
+  id,
+  score,
+  members,
+  host,
+  conditions,
+  joiner,
+  options,
+  isMarkedSet,
+}: Sentence): Word[] {
   const named = members.map(({ name, suffix }) => (suffix ? `${name}:${suffix}` : name));
   const given = [...options].filter(([, value]) => value).map(([name, value]) => pair(name, value));
   const [pairs, role] = [
     given.filter(({ name }) => name !== RULE_ROLE),
     given.filter(({ name }) => name === RULE_ROLE),
   ];
-  if (kind !== 'location') return [...[kind, id, `${score}:`, ...named].map(word), ...pairs];
+  const mark = isMarkedSet ? [SET_MARK] : [];
+  if (kind !== 'location') return [...[kind, id, `${score}:`, ...mark, ...named].map(word), ...pairs];
   const rule = conditions.flatMap(({ attribute, operator, value }, at) => [
     ...(at ? [joiner] : []),
     ...(isUnary(operator) ? [operator, attribute] : [attribute, operator, value]),

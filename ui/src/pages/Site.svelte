@@ -61,7 +61,7 @@
                     label="Used"
                     used={size - free}
                     total={size}
-                    text="{memory(free)} of {memory(size)} free"
+                    text="{memory(size - free)} of {memory(size)}"
                   />{/if}
               </td>
               <td class="wraps">{names(machines, 4) || 'None'}</td>
@@ -72,7 +72,7 @@
     </Card>
   {/if}
   {#if site.value}
-    <div class="cards">
+    <div class="cards site-hosts">
       {#each site.value.hosts as host (host.name)}
         <Card title={host.name}>
           <table class="data">
@@ -102,6 +102,9 @@
 </Page>
 
 <style>
+  .site-hosts {
+    grid-template-columns: repeat(auto-fit, minmax(min(100%, 340px), 1fr));
+  }
   .usage {
     min-width: 220px;
   }

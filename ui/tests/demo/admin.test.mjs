@@ -48,7 +48,12 @@ test('an alert target is saved only if its test arrives, and a secret is never s
   await confirm(page, 'Add');
   await button(page, 'Test pager').click();
   await button(page, 'Test from the other hosts').click();
-  await page.getByText('Accepted').nth(2).waitFor();
+  const results = page.getByRole('region', { name: 'Test of pager' });
+  await results
+    .getByText(/^(Accepted|Failed)$/)
+    .nth(2)
+    .waitFor();
+  assert.doesNotMatch(await results.innerText(), /Failed/);
 
   await button(page, 'Edit chat').click();
   await type(page, 'CA file', '/etc/chat.pem');
