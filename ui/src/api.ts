@@ -1,4 +1,5 @@
-/** Asking the console's server. */
+/** Calls to the routes under /api/v1. */
+import { request } from './http';
 import type {
   AboutConsole,
   Applied,
@@ -11,38 +12,14 @@ import type {
   Place,
   Proposal,
   MovePreview,
-  Refusal,
   Schemas,
   SharedPlace,
 } from './model/types';
 
-/** The server refused, or did not answer. */
-export class ApiError extends Error {
-  readonly refusal: Partial<Refusal>;
-  readonly status: number;
+export { ApiError } from './http';
 
-  constructor(status: number, refusal: Partial<Refusal>) {
-    super(refusal.form?.message || refusal.message || 'This host does not answer.');
-    this.status = status;
-    this.refusal = refusal;
-  }
-}
-
-async function ask<T>(path: string, body?: unknown): Promise<T> {
-  const asked: RequestInit =
-    body === undefined
-      ? {}
-      : { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await fetch(`/api/v1/${path}`, asked).catch(() => null);
-  if (!response) throw new ApiError(0, {});
-  const text = await response.text();
-  const answer = text.startsWith('{') || text.startsWith('[') ? (JSON.parse(text) as unknown) : undefined;
-  if (!response.ok) {
-    const refusal = (answer ?? { message: text }) as Partial<Refusal>;
-    throw new ApiError(response.status, refusal);
-  }
-  return answer as T;
-}
+const ask = <T>(path: string, body?: unknown) =>
+  request<T>(body === undefined ? 'GET' : 'POST', `/api/v1/${path}`, body);
 
 const name = encodeURIComponent;
 
@@ -78,7 +55,6 @@ export const api = {
   apply: (proposed: Proposed) => ask<Applied>('proposals/apply', proposed),
   history: () => ask<Change[]>('history'),
   difference: (version: string) => ask<Schemas['Difference']>(`history/${name(version)}`),
-  events: (host: string) => ask<Schemas['Log']>(`events${host ? `?host=${name(host)}` : ''}`),
   plan: (host: string, number: number, at: number, lost: string) =>
     ask<Schemas['PastPlan']>(`hosts/${name(host)}/plans/${number}?at=${at}${lost ? `&lost=${name(lost)}` : ''}`),
   configuration: (proposals: readonly Proposal[]) => ask<Schemas['Configuration']>('configuration', { proposals }),
@@ -87,7 +63,6 @@ export const api = {
   agent: (agent: string) => ask<Schemas['Agent']>(`agents/${name(agent)}`),
   supplies: () => ask<Schemas['Supplies']>('supplies'),
   definition: (id: string) => ask<Schemas['Definition']>(`resources/${name(id)}/definition`),
-  diskSize: (id: string, disk: string) => ask<Schemas['DiskSize']>(`resources/${name(id)}/disks/${name(disk)}`),
   considerGuest: (wished: Schemas['Wished']) => ask<Schemas['GuestPreview']>('guests/consider', wished),
   applyGuest: (wished: Schemas['Wished']) => ask<Schemas['Job']>('guests/apply', wished),
   job: (number: number) => ask<Schemas['Job']>(`jobs/${number}`),

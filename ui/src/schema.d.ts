@@ -21,6 +21,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/activity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists events, changes and tasks in words. `kind` is `failures`, `changes`, `migrations` or `tasks`. `minor` adds routine. */
+        get: operations["list_activity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/agents": {
         parameters: {
             query?: never;
@@ -28,7 +45,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The agents of this host, and the options of the cluster and of resources. */
+        /** Lists the agents of this host, and the options of the cluster and of resources. */
         get: operations["vocabulary"];
         put?: never;
         post?: never;
@@ -45,8 +62,127 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices. */
+        /** Returns the metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices. */
         get: operations["agent"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alert-targets/{name}/test/{host}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Has a host send a test message to a target. */
+        post: operations["test_alert_target"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alerts": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the alert targets and the undelivered messages. */
+        get: operations["list_alerts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alerts/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Makes a previewed change of an alert target. */
+        post: operations["apply_alert_change"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alerts/deliveries": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the recent deliveries from the event logs of all hosts. */
+        get: operations["list_alert_deliveries"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alerts/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Checks a change of an alert target, and describes its effects. */
+        post: operations["preview_alert_change"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/alerts/try": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Sends a test message from this host with the settings of a previewed `add` or `edit`. Stores nothing. */
+        post: operations["try_alert_change"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/balance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Proposes live migrations, as `hafen balance` does. Nothing is changed. */
+        get: operations["get_balance"];
         put?: never;
         post?: never;
         delete?: never;
@@ -62,7 +198,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** As `hafen capacity`. */
+        /** Returns the report of `hafen capacity`. */
         get: operations["capacity"];
         put?: never;
         post?: never;
@@ -81,7 +217,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks all fence devices whether they work, as `hafen fence drill` does. Nothing is switched. */
+        /** Checks that each fence device responds, as `hafen fence drill` does. No host is powered off. */
         post: operations["devices"];
         delete?: never;
         options?: never;
@@ -115,7 +251,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Begins to carry such a fix out. The job's notes have its output. */
+        /** Starts a fix that changes the hosts. The job's notes have its output. */
         post: operations["apply_fix"];
         delete?: never;
         options?: never;
@@ -147,7 +283,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** As `hafen budget`, with the last fencing of each host. */
+        /** Returns the recovery times of `hafen budget`, with the last fencing of each host. */
         get: operations["recoveries"];
         put?: never;
         post?: never;
@@ -182,8 +318,9 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Streams the cluster's state as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by
-         *     one, `null` for what is gone), and each second a `pulse`. `Last-Event-ID` or `after` goes on after a change.
+         * Streams the cluster's state as server-sent events. The first one, named `picture`, is a snapshot. Each `change` has the differences, with
+         *     single entries of `hosts`, `machines` and `resources`, and `null` for a removed one. A `pulse` follows each second. `Last-Event-ID` or `after`
+         *     resumes after a change. `tasks` has the `ids` of the open and the recent tasks, newest first, and those that have `changed`.
          */
         get: operations["live"];
         put?: never;
@@ -203,7 +340,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** The configuration as it would be with these changes. */
+        /** Returns the configuration with these changes applied to a copy. */
         post: operations["configuration"];
         delete?: never;
         options?: never;
@@ -220,7 +357,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** The words that can follow a text, as the crm shell offers them. */
+        /** Returns the crm shell's completions for a text. */
         post: operations["complete"];
         delete?: never;
         options?: never;
@@ -339,7 +476,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Asks the fence devices of a host whether it has power, without harm. */
+        /** Queries a host's power state from its fence devices. Changes nothing. */
         post: operations["ask_devices"];
         delete?: never;
         options?: never;
@@ -356,8 +493,59 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** A person says that a host is off. Where the cluster waits for its vote, it goes on without it. */
+        /** Confirms that a host is off. If the cluster waits for that host's vote, it continues without it. */
         post: operations["confirm_off"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/details": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a host's hardware, versions and health. */
+        get: operations["get_host_details"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/evacuation/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begins the evacuation or the reboot of a host. */
+        post: operations["apply_evacuation"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/evacuation/consider": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Previews the evacuation or the reboot of a host. Nothing is changed. */
+        post: operations["consider_evacuation"];
         delete?: never;
         options?: never;
         head?: never;
@@ -390,8 +578,25 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Takes the ended fencings of a host from the list of problems. */
+        /** Removes the finished fencings of a host from the list of problems. */
         post: operations["forget_fencings"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/load": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The history of a host's load. For a host that is down, it comes from the copy on another. */
+        get: operations["host_load"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -415,6 +620,91 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/hosts/{host}/retry-fencing": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Repeats the failed fencing of a lost host at once. It is refused if the cluster no longer needs that fencing. */
+        post: operations["retry_fencing"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/transfers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the live migrations from a host, as far as its hypervisor reports their progress. */
+        get: operations["list_host_transfers"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/incidents": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the incidents, as far back as the hosts' logs reach. */
+        get: operations["list_incidents"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/incidents/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns an incident. An ID from another host's console finds it too. */
+        get: operations["get_incident"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/incidents/{id}/report": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the report of an incident in Markdown. */
+        get: operations["get_incident_report"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/jobs/{number}": {
         parameters: {
             query?: never;
@@ -422,8 +712,42 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** How far a job of this user is. */
+        /** Returns the state of one of this user's jobs. */
         get: operations["job"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/join-tokens": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Issues a token for one new host, as `hafen token` does on this host. */
+        post: operations["create_join_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/load/cluster": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The history of the cluster's CPU and memory: the sums over its members, while it had quorum. */
+        get: operations["cluster_load"];
         put?: never;
         post?: never;
         delete?: never;
@@ -466,6 +790,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/maintenance": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the progress of the open and the recent evacuations, reboots and updates, newest first. */
+        get: operations["list_maintenance"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/marks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the migrations and failovers of a VM or host, or else of the cluster, oldest first. */
+        get: operations["list_marks"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/openapi.json": {
         parameters: {
             query?: never;
@@ -473,7 +831,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** This description. */
+        /** Returns this OpenAPI description. */
         get: operations["openapi"];
         put?: never;
         post?: never;
@@ -492,8 +850,42 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Which of several resources get to a host if all of them move there at once, for each host. They are judged together: each might fit alone. */
+        /** Returns for each host which of several resources would arrive if all migrated there at once. Each of them might fit alone. */
         post: operations["together"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/problems/{id}/acknowledge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Acknowledges a warning for all users, until it occurs again. `id` is the problem's `key`. */
+        post: operations["acknowledge_problem"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/problems/{id}/unacknowledge": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Withdraws the acknowledgement of a warning. */
+        post: operations["unacknowledge_problem"];
         delete?: never;
         options?: never;
         head?: never;
@@ -509,7 +901,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made. */
+        /** Applies changes, all or none. Nothing is changed unless their preview still matches `seen`. */
         post: operations["apply"];
         delete?: never;
         options?: never;
@@ -551,6 +943,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/protection": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns, for each VM, the host on which it restarts if its own fails, and the estimated time. */
+        get: operations["get_protection"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/resources/{id}": {
         parameters: {
             query?: never;
@@ -558,7 +967,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Why a resource runs where it runs, or why it does not run, and what would change that. */
+        /** Explains a resource's placement, and what would change it. */
         get: operations["explained"];
         put?: never;
         post?: never;
@@ -577,8 +986,25 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Takes note that a resource ran on several hosts at once. */
+        /** Acknowledges that a resource ran on several hosts at once. */
         post: operations["acknowledge_alarms"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{id}/availability": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a VM's availability in the period that the logs cover, and its last failover. */
+        get: operations["get_availability"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -622,6 +1048,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/resources/{id}/details": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns a VM's settings and devices. No host is asked. */
+        get: operations["vm_details"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{id}/disks": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Asks a host for the sizes of a VM's disks. */
+        get: operations["vm_disk_sizes"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/resources/{id}/disks/{disk}": {
         parameters: {
             query?: never;
@@ -639,6 +1099,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/resources/{id}/guest": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Asks a VM's host for the guest's addresses and operating system. */
+        get: operations["vm_guest"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/resources/{id}/hosts": {
         parameters: {
             query?: never;
@@ -646,7 +1123,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whether a resource could go to each host: one quick answer for all. */
+        /** Returns for each host whether it is eligible for a resource. */
         get: operations["hosts"];
         put?: never;
         post?: never;
@@ -673,6 +1150,40 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/resources/{id}/load": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The history of a VM's load, on all hosts where it ran. */
+        get: operations["vm_load"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/resources/{id}/serial-log": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the end of a running VM's serial log, without control sequences. */
+        get: operations["vm_serial_log"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/session": {
         parameters: {
             query?: never;
@@ -680,10 +1191,28 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Whose session it is. */
+        /** Returns the user of the session. */
         get: operations["session"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/shutdown": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Previews the shutdown of the whole cluster. */
+        get: operations["consider_shutdown"];
+        put?: never;
+        /** Stops all resources and makes all hosts leave, as `hafen shutdown --all` does. Everything starts again with the hosts. */
+        post: operations["apply_shutdown"];
         delete?: never;
         options?: never;
         head?: never;
@@ -697,7 +1226,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The interfaces and LUNs of all hosts, and their drift. */
+        /** Returns the interfaces and LUNs of all hosts, and their drift from the site file. */
         get: operations["site"];
         put?: never;
         post?: never;
@@ -714,10 +1243,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The output of the last apply that this console has begun; `null` if there was none. */
+        /** Returns the output of the last apply that was started on this host, or `null`. */
         get: operations["progress"];
         put?: never;
-        /** Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console. */
+        /** Starts applying a site file, if its plan still matches `seen`. The work continues if the console stops. */
         post: operations["apply_site"];
         delete?: never;
         options?: never;
@@ -732,7 +1261,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The stored site file. If there is none, one is made from what the hosts have. */
+        /** Returns the stored site file, or one generated from the hosts' present setup. */
         get: operations["file"];
         put?: never;
         post?: never;
@@ -768,6 +1297,193 @@ export interface paths {
         };
         /** The pools and bridges of the site file. */
         get: operations["supplies"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/timeline": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns where resources ran in a period, and which hosts were lost. */
+        get: operations["get_timeline"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the API tokens with their expiry and last use. */
+        get: operations["list_tokens"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens/create": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Creates a previewed token, and returns its secret. It needs a user's session, since a token cannot create another. */
+        post: operations["create_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Checks the settings of a new token, and describes its rights. */
+        post: operations["preview_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/tokens/{name}/revoke": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Revokes a token for good. It needs a user's session. */
+        post: operations["revoke_token"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/update/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begins a rolling update. */
+        post: operations["apply_update"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/update/consider": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Previews a rolling update, as `hafen update --dry-run` does. */
+        post: operations["consider_update"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the users and groups with their roles. */
+        get: operations["list_users"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Makes a previewed change of roles. */
+        post: operations["apply_users_change"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/users/preview": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Checks a change of roles, and describes its effects. One that would cost the user the administrator's rights is refused. */
+        post: operations["preview_users_change"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/versions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the versions of all hosts. */
+        get: operations["list_host_versions"];
         put?: never;
         post?: never;
         delete?: never;
@@ -933,6 +1649,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v2/tasks/{id}/resume": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Resumes a halted task. That needs the right to submit the task. */
+        post: operations["resume_task"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v2/vms": {
         parameters: {
             query?: never;
@@ -940,7 +1673,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the VMs, or those with a tag. */
+        /** Lists the VMs, or those with a tag. With `guests`, the hosts are asked for the guests' addresses, which can take 8 s. */
         get: operations["list_vms"];
         put?: never;
         post?: never;
@@ -1047,18 +1780,28 @@ export interface components {
         };
         /** @description Public information about the console. */
         AboutConsole: {
+            /** @description Changes whenever the files of the pages do. */
+            build: string;
             /** @description The beginning of the certificate's SHA-256. */
             certificate?: string | null;
-            /** @description The cluster's name; nothing while the daemon does not answer. */
+            /** @description The cluster's name. `null` while the daemon does not respond. */
             cluster?: string | null;
-            /** @description Whose users may log in. */
+            /** @description The group whose members may log in. */
             group: string;
             /** @description The host that answers. */
             host?: string | null;
             /** @description The consoles of the other hosts. */
             others: components["schemas"]["OtherConsole"][];
+            /** @description Hafen's version on this host. */
+            version: string;
         };
-        /** @description An operation of an agent, with the times that it advises. */
+        /** @description An acknowledgement that is in effect. */
+        AcknowledgedView: {
+            /** Format: int64 */
+            at_ms: number;
+            user: string;
+        };
+        /** @description An operation of an agent, with its recommended timeout and interval. */
         ActionView: {
             /** Format: int64 */
             interval_ms?: number | null;
@@ -1067,6 +1810,40 @@ export interface components {
             /** Format: int64 */
             timeout_ms?: number | null;
         };
+        /** @description Something that has happened, in words. */
+        ActivityEntry: {
+            /** Format: int64 */
+            at_ms: number;
+            /** @description The number of equal events that it stands for. */
+            count: number;
+            /** @description The message of a task, an agent or the daemon. */
+            detail?: string | null;
+            incident?: string | null;
+            /** @description Whether it is routine. */
+            is_minor: boolean;
+            kind: components["schemas"]["ActivityKind"];
+            /** @description The state of its task, or the outcome of its migration: `succeeded`, `failed`, `cancelled` and so on. */
+            result?: string | null;
+            task?: string | null;
+            text: string;
+            tone: components["schemas"]["EntryTone"];
+            /** Format: int64 */
+            took_ms?: number | null;
+            /** @description The proposal that takes it back. For a move, that is the move back. */
+            undo?: Record<string, never> | null;
+            user?: string | null;
+            /** @description The version of the configuration that it led to, if the change is on record. */
+            version?: string | null;
+        };
+        /** @enum {string} */
+        ActivityKind: "event" | "incident" | "migration" | "change" | "task";
+        ActivityList: {
+            coverage: components["schemas"]["Coverage"];
+            /** @description Newest first. */
+            entries: components["schemas"]["ActivityEntry"][];
+            /** @description The number of all entries that match. */
+            total: number;
+        };
         /** @description The metadata of an agent. */
         Agent: {
             about: string;
@@ -1074,15 +1851,140 @@ export interface components {
             help: string;
             parameters: components["schemas"]["Field"][];
         };
+        /** @description A change of one target. */
+        AlertChange: {
+            /** @enum {string} */
+            do: "add";
+            name?: string | null;
+            settings: components["schemas"]["AlertSettings"];
+        } | {
+            /** @enum {string} */
+            do: "edit";
+            name: string;
+            revision: string;
+            settings: components["schemas"]["AlertSettings"];
+        } | {
+            /** @enum {string} */
+            do: "enable";
+            enabled: boolean;
+            name: string;
+        } | {
+            /** @enum {string} */
+            do: "remove";
+            name: string;
+        };
+        /** @description The recent deliveries. */
+        AlertDeliveries: {
+            /** @description Newest first. */
+            deliveries: components["schemas"]["AlertDelivery"][];
+            /** @description The hosts whose logs could not be read. */
+            unread: string[];
+        };
+        /** @description A delivery, or the first of a series of failed attempts. */
+        AlertDelivery: {
+            /** Format: int64 */
+            at_ms: number;
+            /** @description The host that sent the message. */
+            host: string;
+            result: components["schemas"]["DeliveryResult"];
+            target: string;
+            text: string;
+        };
+        AlertRequest: {
+            alert: components["schemas"]["AlertChange"];
+            /** @description The `seen` of the preview. Only the preview itself does not need it. */
+            seen?: string | null;
+        };
+        /** @description How a target gets its messages. Replies have `null` for each secret. In a request, `null` keeps the stored one. */
+        AlertSettings: {
+            from?: string | null;
+            /** @enum {string} */
+            kind: "mail";
+            /** @description The path of sendmail, if it is not the usual one. */
+            sendmail?: string | null;
+            smtp?: null | components["schemas"]["SmtpSettings"];
+            to: string[];
+        } | {
+            ca_file?: string | null;
+            headers: components["schemas"]["WebhookHeader"][];
+            /** @enum {string} */
+            kind: "webhook";
+            /** @description A secret. */
+            url?: string | null;
+        } | {
+            /** @enum {string} */
+            kind: "command";
+            path: string;
+        };
+        /** @description An alert target, without its secrets. */
+        AlertTargetView: {
+            /**
+             * Format: int64
+             * @description When the target last accepted an alert. Test messages do not count.
+             */
+            delivered_ms?: number | null;
+            destination?: string | null;
+            enabled: boolean;
+            /** @description Why the configuration is invalid, or why the last delivery failed. */
+            error?: string | null;
+            name: string;
+            /** @description Identifies the settings. An edit must repeat it. */
+            revision: string;
+            settings?: null | components["schemas"]["AlertSettings"];
+            /** @description The number of messages that wait for the target. */
+            waiting: number;
+        };
+        /** @description The result of a test message. */
+        AlertTest: {
+            /** @description `null` if the target has accepted the message. */
+            error?: string | null;
+            host: string;
+        };
+        /** @description The alert targets, and the messages that wait for them. */
+        AlertsView: {
+            /** @description Whether the user may change and test targets. */
+            may_change: boolean;
+            targets: components["schemas"]["AlertTargetView"][];
+            /** @description Oldest first. */
+            undelivered: components["schemas"]["UndeliveredAlert"][];
+        };
         /** @description The result of applying changes. */
         Applied: {
             /** @description Errors of the steps that accompany the change of the configuration. */
             left?: string | null;
             outcome: components["schemas"]["Outcome"];
-            /** @description The IDs of the tasks that finish the moves and restarts. */
+            /** @description The IDs of the tasks that finish the moves and restarts, and that follow the starts and stops of VMs. */
             tasks: string[];
-            /** @description The version of the configuration that it led to, to undo it; nothing where that did not change. */
+            /** @description The resulting version of the configuration, for an undo. `null` if the configuration did not change. */
             version?: string | null;
+        };
+        /** @description The share of time for which a VM ran while it should. */
+        Availability: {
+            last_failover: null | components["schemas"]["LastFailover"];
+            /**
+             * Format: double
+             * @description `null` if the VM was never meant to run in that period, or if its state is unknown now.
+             */
+            percent: number | null;
+            /**
+             * Format: int64
+             * @description The beginning of the period for which the logs show the VM's state.
+             */
+            since_ms: number;
+        };
+        BalanceMove: {
+            from: string;
+            reason: string;
+            to: string;
+            vm: string;
+        };
+        /** @description The live migrations that would even out the hosts. */
+        BalancePlan: {
+            /** @description The VMs whose migration would help, but that cannot migrate live and alone, or would not stay. */
+            immovable: string[];
+            moves: components["schemas"]["BalanceMove"][];
+            /** @description The VMs that are left out, because their size is unknown. */
+            unsized_vms: string[];
         };
         /** @description A completion and its description. */
         Candidate: {
@@ -1094,6 +1996,8 @@ export interface components {
             findings: components["schemas"]["Finding"][];
             hosts: components["schemas"]["LoadView"][];
             hosts_lost: number;
+            /** @description The smallest sets of lost hosts after which VMs do not run or do not fit. */
+            shortfalls: components["schemas"]["ShortfallView"][];
         };
         /** @description The reply to a request that changes something. */
         ChangeResult: {
@@ -1107,7 +2011,7 @@ export interface components {
             preview: string[];
             task?: null | components["schemas"]["Task"];
         };
-        /** @description A change that was made. */
+        /** @description An applied change. */
         ChangeView: {
             /** @description The affected objects: `new primitive vm1`, `changed primitive vm1 (memory)`. */
             objects: string[];
@@ -1115,24 +2019,33 @@ export interface components {
             origin: string;
             /** @description The version of the change that undid it. */
             undone_by?: string | null;
-            /** @description The version of the configuration that it led to. */
+            /** @description The resulting version of the configuration. */
             version: string;
             /** Format: int64 */
             wall_ms: number;
         };
         /** @description A change in words. */
         ChangeWords: {
-            /** @description The same for the crm shell, where that has words for it. */
+            /** @description The equivalent command of the crm shell, if there is one. */
             command?: string | null;
             words: string;
         };
+        /** @description A migration or failover, for a chart of the load. */
+        ChartMark: {
+            /** Format: int64 */
+            at_ms: number;
+            kind: components["schemas"]["ChartMarkKind"];
+            text: string;
+        };
+        /** @enum {string} */
+        ChartMarkKind: "migration" | "failover";
         /** @description The completions at the cursor. */
         Completion: {
             /** @description The end of the text, which a candidate replaces. */
             begun: string;
             words: components["schemas"]["Candidate"][];
         };
-        /** @description The configuration, with secrets as `******`. In an edited text that means: as it is. */
+        /** @description The configuration, with secrets as `******`. In an edited text, that keeps the stored value. */
         Configuration: {
             /** @description In the crm language. */
             text: string;
@@ -1140,22 +2053,34 @@ export interface components {
         };
         /** @description An object with conflicting changes. */
         ConflictView: {
-            /** @description Its element. */
+            /** @description The name of its XML element. */
             element: string;
             id: string;
-            /** @description As these changes would make it. */
+            /** @description The version that these changes would store. */
             ours?: string | null;
-            /** @description The places of the changes that touch it. */
+            /** @description The indexes of the changes that modify the object. */
             proposals: number[];
             /** @description The other user's version, in the crm language. `null` if it was deleted. */
             theirs?: string | null;
+        };
+        /** @description The logs that a reply is based on. */
+        Coverage: {
+            /** Format: int64 */
+            now_ms: number;
+            /**
+             * Format: int64
+             * @description The time of the oldest event.
+             */
+            since_ms: number;
+            /** @description The members whose logs could not be read. Events that only they have seen are missing. */
+            unread: string[];
         };
         /** @description The definition that a VM starts from. */
         Definition: {
             /** Format: int64 */
             cpus: number;
             digest: string;
-            /** @description Its own disks: the name in the guest, and the path. */
+            /** @description The VM's own disks, each with its device name and its path. */
             disks: components["schemas"]["DiskView"][];
             /** Format: int64 */
             max_memory_mib: number;
@@ -1165,13 +2090,15 @@ export interface components {
             networks: string[];
             text: string;
         };
+        /** @enum {string} */
+        DeliveryResult: "sent" | "failed" | "dropped";
         /** @description The reply of a fence device. */
         DeviceAnswer: {
             answer: string;
             by: string;
             device: string;
             succeeded: boolean;
-            /** @description The host that it was asked about. */
+            /** @description The host that the device was queried for. */
             target?: string | null;
             /** Format: int64 */
             took_ms: number;
@@ -1194,7 +2121,7 @@ export interface components {
              */
             size_mib?: number | null;
         };
-        /** @description How large a disk is. */
+        /** @description The size of a disk. */
         DiskSize: {
             /** Format: int64 */
             mib: number;
@@ -1203,6 +2130,57 @@ export interface components {
         DiskView: {
             name: string;
             path: string;
+        };
+        /** @description A resource that an incident has affected. */
+        Downtime: {
+            /**
+             * Format: int64
+             * @description The time until it was started again, or until now. `null` if that is unknown.
+             */
+            down_ms: number | null;
+            /**
+             * Format: int64
+             * @description The beginning of its downtime. `null` unless it was down.
+             */
+            down_since_ms: number | null;
+            from: string | null;
+            name: string;
+            /**
+             * Format: int64
+             * @description When the cluster noticed its failure.
+             */
+            noticed_ms: number;
+            state: components["schemas"]["OutageState"];
+            /** @description The host on which it was restarted. */
+            to: string | null;
+        };
+        /**
+         * @description The colour of an entry.
+         * @enum {string}
+         */
+        EntryTone: "good" | "warning" | "bad" | "busy" | "neutral";
+        EvacuationPreview: {
+            /** @description The interruptions that the user accepts by starting. */
+            interruptions: string[];
+            /** @description The VMs that migrate live, each with its target. */
+            migrations: components["schemas"]["PlannedMigration"][];
+            /** @description The reasons why it cannot begin. */
+            refusals: string[];
+            /** @description A digest of the interruptions and refusals. */
+            seen: string;
+            warnings: string[];
+        };
+        EvacuationRequest: {
+            /**
+             * @description Whether to reboot the empty host, and then move its VMs back.
+             * @default false
+             */
+            reboot: boolean;
+            /**
+             * @description The `seen` of the preview.
+             * @default null
+             */
+            seen: string | null;
         };
         EventList: {
             /** @description Oldest first. */
@@ -1232,6 +2210,12 @@ export interface components {
         Evidence: {
             /** @description The confirmation that the cluster waits for: `confirm-off`, or `proceed-without` where it has to go on without the host's vote. */
             asks?: string | null;
+            /** @description Whether the cluster has failed to fence the lost host, and may try again now. */
+            can_retry: boolean;
+            /** @description The fence devices that can fence the host. */
+            devices: string[];
+            /** @description The number of failed fencings on record since the last one that succeeded. */
+            failed_fencings: number;
             /** @description The recovery of the host's resources once it is known to be off. */
             fate: components["schemas"]["FateView"][];
             /** @description The last fencings, the newest first. */
@@ -1243,7 +2227,7 @@ export interface components {
             reason: string;
             state: string;
         };
-        /** @description Why a resource runs where it runs, or why it does not run. */
+        /** @description The explanation of a resource's placement. */
         Explained: {
             /** @description Its definition, in the crm language. */
             definition: string;
@@ -1252,7 +2236,7 @@ export interface components {
             /** @description The resource itself, or its members and instances. */
             parts: components["schemas"]["PartView"][];
             resource: string;
-            /** @description The constraints about it, in the crm language. */
+            /** @description The resource's constraints, in the crm language. */
             rules: components["schemas"]["Rule"][];
             /** @description Conditions that would change the placement. Each was simulated. */
             would: components["schemas"]["Would"][];
@@ -1261,15 +2245,15 @@ export interface components {
         FateView: {
             /** @description The host on which the resource starts. `null` if there is none. */
             host?: string | null;
-            /** @description Why not. */
+            /** @description The reason, if that is not possible. */
             reasons: string[];
             resource: string;
         };
-        /** @description Cutting a host's power. */
+        /** @description A request to fence a host. */
         FenceOrder: {
-            /** @description It is a drill: the devices are asked first, and nothing is switched unless they all answer. */
+            /** @description Whether this is a drill. The host is then fenced only if all devices respond. */
             drill?: boolean;
-            /** @description It stays off. */
+            /** @description Whether the host stays off. */
             off?: boolean;
             /** @description The host's name, typed. */
             typed: string;
@@ -1281,10 +2265,27 @@ export interface components {
             succeeded: boolean;
             text: string;
         };
+        /** @description The state of fencing. */
+        FencingCoverage: {
+            /** @description The number of hosts that have a watchdog, or an enabled fence device without a failure. */
+            covered: number;
+            /** @description The devices whose monitor, start or last use has failed. */
+            failed_devices: string[];
+            is_enabled: boolean;
+            /**
+             * Format: int64
+             * @description When a device last fenced a host, in a drill or after a failure.
+             */
+            last_fenced_ms?: number | null;
+        };
         /** @description A fencing, or a manual confirmation. */
         FencingView: {
             /** Format: int64 */
             began_ms: number;
+            /** @description The operator who confirmed that the host is off. */
+            confirmed_by?: string | null;
+            /** @description `pending`, `succeeded`, `too-weak`, `failed` or `unknown`. */
+            outcome: string;
             text: string;
             /** @description The replies of the fence devices. */
             tried: string[];
@@ -1311,7 +2312,7 @@ export interface components {
             before: unknown;
             field: string;
         };
-        /** @description A line of `hafen check`. */
+        /** @description A finding of `hafen check`. */
         Finding: {
             fix: string;
             /** @description `ok`, `advice`, `warning` or `error`. */
@@ -1323,7 +2324,7 @@ export interface components {
         };
         /** @description The plan of a fix. */
         FixPlan: {
-            /** @description The same on the command line. */
+            /** @description The equivalent command. */
             command: string;
             text: string;
         };
@@ -1331,7 +2332,7 @@ export interface components {
         Fixing: {
             /**
              * @description It has `fix` (`set-up-migration`, `replace-tls`, `adopt`, `renew-certificates`, `push-files`, `tune`, `add-link`, `cancel-shutdown`), and `about`
-             *     for the machine or the network.
+             *     for the VM or the network.
              */
             mend: Record<string, never>;
         };
@@ -1342,15 +2343,30 @@ export interface components {
             /** @description The step of `message`, as data: `do` names it, and the other fields are its arguments. */
             remedy?: Record<string, never> | null;
         };
+        GuestAddress: {
+            address: string;
+            /** @description The VM's network card. `null` for an interface that exists only in the guest. */
+            mac?: string | null;
+            /** @description `agent`, `lease` or `arp`. */
+            source: string;
+        };
+        /** @description What a running guest reports. A guest can report anything. */
+        GuestFacts: {
+            /** @description Those of the VM's network cards first, and IPv4 before IPv6. */
+            addresses: components["schemas"]["GuestAddress"][];
+            /** @description The QEMU guest agent: `answers`, `not-running`, `no-channel`, `silent` or `not-asked`. */
+            agent: string;
+            os?: string | null;
+        };
         /** @description The preview of a change of VMs. */
         GuestPreview: {
-            /** @description The guests that it is about. */
+            /** @description The affected VMs. */
             names: string[];
             next_failure?: null | components["schemas"]["NextFailure"];
             /** @description Whether `restrict` would admit one of them. */
             offers_restrict: boolean;
             outcome?: null | components["schemas"]["Outcome"];
-            /** @description The guests that an import leaves out, with the reasons. */
+            /** @description The VMs that an import skips, with the reasons. */
             refused: string[];
             /** @description The same with the fields of a form in place of options. */
             refused_in_form: string[];
@@ -1358,13 +2374,13 @@ export interface components {
             /** @description The planned steps. Empty if there is nothing to do. */
             steps: string[];
         };
-        /** @description An event, and what it belongs to. */
+        /** @description An event with its first cause. */
         Happening: components["schemas"]["PastView"] & {
             has_failed: boolean;
             operation?: string | null;
             /**
              * Format: int64
-             * @description The number of its first cause; its own if it has none.
+             * @description The number of its first cause, or its own if it has none.
              */
             story: number;
             /** Format: int64 */
@@ -1379,8 +2395,38 @@ export interface components {
             /** @description Whether this host is a member of a cluster with quorum and a coordinator. */
             quorum: boolean;
         };
+        HealthLine: {
+            /** @description `ok`, `warning` or `error`; `advice` for an unknown state, or an optional part that is not in use. */
+            level: string;
+            name: string;
+            text: string;
+        };
+        /** @description A host's hardware, versions and health. */
+        HostDetails: {
+            /** @description The address on each cluster link. */
+            addresses: string[];
+            cpu_model?: string | null;
+            /** Format: int64 */
+            cpu_threads?: number | null;
+            health: components["schemas"]["HealthLine"][];
+            /** @description Whether the other hosts have quorum without this one. `null` if that is unknown. */
+            is_spare?: boolean | null;
+            model?: string | null;
+            software?: null | components["schemas"]["HostSoftware"];
+            /** @description Why the host reports nothing. The other fields are empty then. */
+            unavailable?: string | null;
+        };
         HostList: {
             hosts: components["schemas"]["HostResource"][];
+        };
+        HostProtection: {
+            host: string;
+            /**
+             * Format: int64
+             * @description The memory of the VMs that this host gets in the worst failure of another.
+             */
+            reserved_mib: number;
+            vms: components["schemas"]["VmProtection"][];
         };
         /** @description The settings of a host. One that is left out or `null` stays as it is. The reply to a `GET` can be sent back. */
         HostRequest: {
@@ -1403,6 +2449,19 @@ export interface components {
             standby: boolean;
             status: components["schemas"]["HostStatus"];
         };
+        /** @description A host's versions. One that is not installed or cannot be determined is `null`. */
+        HostSoftware: {
+            corosync?: string | null;
+            /** @description The release of the running daemon. */
+            hafen: string;
+            kernel?: string | null;
+            libvirt?: string | null;
+            /** @description Whether an update has asked for a reboot. */
+            needs_reboot: boolean;
+            qemu?: string | null;
+            system?: string | null;
+            xen?: string | null;
+        };
         /** @description The current state of a host. It is output only. */
         HostStatus: {
             /** Format: int64 */
@@ -1418,10 +2477,31 @@ export interface components {
             state: string;
             vms: string[];
         };
+        /** @description A live migration in progress. */
+        HostTransfer: {
+            /**
+             * Format: int64
+             * @description The share of its memory that has arrived.
+             */
+            percent: number;
+            vm: string;
+        };
+        /** @description The versions of one host. */
+        HostVersions: {
+            host: string;
+            software?: null | components["schemas"]["HostSoftware"];
+            /** @description Why `software` is `null`. */
+            unavailable?: string | null;
+        };
         /** @description A host. */
         HostView: {
             /** Format: int64 */
             available_mib?: number | null;
+            /**
+             * Format: int64
+             * @description The memory that the host offers to VMs, from its utilization.
+             */
+            capacity_mib?: number | null;
             condition: components["schemas"]["State"];
             coordinates: boolean;
             /** Format: int32 */
@@ -1438,12 +2518,68 @@ export interface components {
             /** Format: int64 */
             up_seconds?: number | null;
         };
+        Incident: components["schemas"]["IncidentSummary"] & {
+            /** @description What has ended it. `null` while it lasts. */
+            ending: string | null;
+            /** @description Whether the logs lack its beginning, so that its downtimes are unknown. */
+            is_truncated: boolean;
+            /** @description The first plans that were made during it. */
+            plans: components["schemas"]["PlanReference"][];
+            /** @description The affected resources that are not VMs. */
+            resources: components["schemas"]["Downtime"][];
+            steps: components["schemas"]["IncidentStep"][];
+        };
+        /** @enum {string} */
+        IncidentKind: "host" | "quorum" | "resource";
+        IncidentList: {
+            coverage: components["schemas"]["Coverage"];
+            /** @description Newest first. */
+            incidents: components["schemas"]["IncidentSummary"][];
+        };
+        /** @description A line of an incident, with all its repetitions. */
+        IncidentStep: {
+            /** Format: int64 */
+            at_ms: number;
+            /**
+             * Format: int64
+             * @description The time of the last repetition.
+             */
+            last_ms: number;
+            /** @description The hosts and resources that it is about. */
+            names: string[];
+            /** @description The messages of agents and fence devices. */
+            output: string[];
+            text: string;
+            tone: components["schemas"]["EntryTone"];
+        };
+        /** @description One failure and its consequences. Times are in milliseconds since the Unix epoch. */
+        IncidentSummary: {
+            /** Format: int64 */
+            began_ms: number;
+            /**
+             * Format: int64
+             * @description `null` while it lasts.
+             */
+            ended_ms: number | null;
+            /** @description The first of `hosts`. */
+            host: string | null;
+            /** @description The hosts that were lost or fenced. */
+            hosts: string[];
+            id: string;
+            /** @description The sentences on the affected VMs alone. */
+            impact: string;
+            kind: components["schemas"]["IncidentKind"];
+            /** @description The cause, the cluster's reaction and the impact. */
+            summary: string;
+            title: string;
+            vms: components["schemas"]["Downtime"][];
+        };
         /** @description A card, bond, VLAN or bridge. */
         InterfaceView: {
             addresses: string[];
             has_carrier: boolean;
             is_up: boolean;
-            /** @description As the kernel says it; empty for a card. */
+            /** @description The kernel's link type. Empty for a physical card. */
             kind: string;
             /** @description The bond or bridge that it is a port of. */
             master?: string | null;
@@ -1451,27 +2587,43 @@ export interface components {
             mtu: number;
             name: string;
         };
-        /** @description How far a job is. */
+        /** @description The state of a job. */
         Job: {
-            /** @description Why it has failed, or what went wrong beside its success. */
+            /** @description The cause of a failure, or the warnings of a success. */
             notes: string[];
             /** Format: int64 */
             number: number;
-            /** @description None while it runs. */
+            /** @description `null` while the job runs. */
             succeeded?: boolean | null;
+        };
+        /** @description The command that adds a host. It has no `Debug`, because it contains the token. */
+        JoinToken: {
+            /** @description To be run as root on the new host. */
+            command: string;
+            /** Format: int64 */
+            expires_ms: number;
         };
         /**
          * @description The kind of a consequence, in display order.
          * @enum {string}
          */
         Kind: "fenced" | "nowhere" | "stays" | "stops" | "restarts" | "moves-live" | "starts" | "changes" | "left-alone" | "unprotected" | "warning";
+        /** @description The last restart of a VM after a failure. */
+        LastFailover: {
+            /** Format: int64 */
+            at_ms: number;
+            /** Format: int64 */
+            down_ms: number | null;
+            /** @description The ID of the incident. */
+            incident: string;
+        };
         /** @description A consequence. */
         Line: {
             from?: string | null;
-            /** @description It is wanted, and cannot be done now. */
+            /** @description Whether the action is planned, but not possible now. */
             is_blocked: boolean;
             kind: components["schemas"]["Kind"];
-            /** @description Why, or what else there is to say. */
+            /** @description The reason, or further details. */
             reason?: string | null;
             /** @description The host or resource. */
             subject: string;
@@ -1482,11 +2634,68 @@ export interface components {
             connected: boolean;
             /**
              * Format: int64
-             * @description When it was last heard on it; nothing: never since this daemon started.
+             * @description The last contact on this link. `null` if there was none since this daemon started.
              */
             heard_ms?: number | null;
             /** Format: int32 */
             link: number;
+        };
+        /** @description The load of a VM, a host or the cluster. All curves have one value for each step. */
+        LoadChart: {
+            /** @description Of one core for a VM, and otherwise of all cores. */
+            cpu_percent: components["schemas"]["LoadCurve"];
+            /** @description In bytes per second, like the following curves. The cluster has none of them. */
+            disk_read: components["schemas"]["LoadCurve"];
+            disk_written: components["schemas"]["LoadCurve"];
+            /**
+             * Format: int64
+             * @description The beginning of the first step: that of the span, or of a shorter history.
+             */
+            from_ms: number;
+            /** @description For a VM, the hosts on which it ran, the oldest first. */
+            hosts: components["schemas"]["LoadPeriod"][];
+            /** @description The host's memory that a VM occupies, or the memory that is not available on the hosts. */
+            memory_bytes: components["schemas"]["LoadCurve"];
+            /** @description Not for VMs. */
+            memory_total_bytes: components["schemas"]["LoadCurve"];
+            network_received: components["schemas"]["LoadCurve"];
+            network_sent: components["schemas"]["LoadCurve"];
+            /** @description Hosts that cannot store all of their history, usually for lack of disk space. */
+            not_storing: string[];
+            /** Format: int64 */
+            now_ms: number;
+            /** @description Hosts that may have more of this history, but have not answered. */
+            silent: string[];
+            /**
+             * Format: int64
+             * @description The time of the first sample, or `null` if there is none.
+             */
+            since_ms?: number | null;
+            /**
+             * Format: int64
+             * @description A history that is shorter than the span can have finer steps.
+             */
+            step_ms: number;
+            /** @description Hosts whose release keeps no history. */
+            unsupported: string[];
+        };
+        /** @description One figure over time. `null` means that it was not measured. The lists are empty if it never was in this span. */
+        LoadCurve: {
+            average: (number | null)[];
+            maximum: (number | null)[];
+            /**
+             * Format: float
+             * @description The last sample, if it is recent.
+             */
+            present?: number | null;
+        };
+        /** @description A time in which a VM ran on one host. */
+        LoadPeriod: {
+            /** Format: int64 */
+            from_ms: number;
+            host: string;
+            /** Format: int64 */
+            to_ms: number;
         };
         /** @description The capacity of a host, and the part that is allocated to its VMs. */
         LoadView: {
@@ -1527,7 +2736,7 @@ export interface components {
             cpus?: number | null;
             /** @description The host on which the VM runs or may be running. */
             hosts: string[];
-            /** @description It is left out where it is false. */
+            /** @description Omitted if false. */
             in_maintenance?: boolean | null;
             live_migration: boolean;
             /**
@@ -1535,11 +2744,13 @@ export interface components {
              * @description Configured memory, in MiB.
              */
             memory_mib?: number | null;
+            /** @description The target of its live migration. */
+            migrates_to?: string | null;
             /** Format: int64 */
             move_took_ms?: number | null;
             /** @description The host on which the VM will start. */
             next_host?: string | null;
-            /** @description Why it is so, if there is something to say. */
+            /** @description The reason for the state, if there is one. */
             reason: string;
             /** Format: int64 */
             since_ms?: number | null;
@@ -1547,11 +2758,30 @@ export interface components {
             start_took_ms?: number | null;
             /** @description `running`, `paused`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`. */
             state: string;
+            tags?: string[];
             /**
              * Format: int64
              * @description Used memory, in MiB.
              */
             used_mib?: number | null;
+        };
+        /** @description How far an evacuation, a reboot or an update is. */
+        MaintenanceRun: {
+            /** @description The host whose turn it is. */
+            current?: string | null;
+            finished: string[];
+            /** @description The hosts of the request. Empty means all. */
+            hosts: string[];
+            skipped: string[];
+            /** @description The task's ID. */
+            task: string;
+            /** @description The VMs that an evacuation or a reboot takes off its host. */
+            vms: string[];
+            waiting: string[];
+        };
+        MaintenanceStarted: {
+            /** @description The task's ID. */
+            task: string;
         };
         MigrateRequest: {
             /** @description Whether the VM may be shut down if it cannot migrate live, and others that have to move with it. */
@@ -1573,6 +2803,8 @@ export interface components {
             disks: components["schemas"]["NewDisk"][];
             /** @description For new disks that are in no pool. */
             folder?: string | null;
+            /** @description The host of its first start. By default the cluster chooses. */
+            host?: string | null;
             initrd?: string | null;
             is_stopped: boolean;
             iso?: string | null;
@@ -1594,40 +2826,49 @@ export interface components {
             host: string;
             url: string;
         };
+        /**
+         * @description The fate of an affected resource.
+         * @enum {string}
+         */
+        OutageState: "unknown" | "down" | "restarted" | "kept-running" | "stopped";
         /** @description The preview of changes. */
         Outcome: {
             /** @description The changes, in their order. */
             changes: components["schemas"]["ChangeWords"][];
-            /** @description Why the access lists will refuse it. */
+            /** @description The reason, if the user's role does not permit the changes. */
             denied?: string | null;
+            /** @description A unified diff of the configuration in the crm language, if the changes edit, remove or undo objects. Secrets are hidden. */
+            diff?: string | null;
             /** @description Findings that the crm shell would refuse to commit without force. */
             errors: string[];
             /** @description Whether an edit brings in old names of agents or options, for which `translate` is offered. */
             has_old_names: boolean;
-            /** @description Whether something that runs is interrupted. */
+            /** @description Whether a running resource is interrupted. */
             interrupts: boolean;
             /** @description The consequences, with interruptions first. */
             lines: components["schemas"]["Line"][];
-            /** @description Names this outcome: to apply the changes, say which one was seen. */
+            /** @description Identifies this preview. The request that applies the changes must repeat it. */
             seen: string;
-            /** @description How many resources that run are stopped, for a while or for good. Clones and fence devices on a host that goes into standby are not counted. */
+            /** @description The number of running resources that are stopped or restarted. Clones and fence devices on a host that goes into standby are not counted. */
             stopped: number;
-            /** @description The version of the configuration that it was found with. */
+            /** @description The version of the configuration that the preview is based on. */
             version: string;
         };
-        /** @description A part of the time. */
+        /** @description A phase of the recovery time. */
         PartOfRecovery: {
             /** Format: int64 */
             duration_ms: number;
-            /** @description It was measured, and is not only what a timeout allows. */
+            /** @description Whether the time was measured. Otherwise it is a timeout. */
             is_seen: boolean;
+            /** @description `detection`, `fencing`, `start` or `other`. */
+            phase: string;
             what: string;
         };
         /** @description One primitive. */
         PartView: {
             because: string[];
             headline: string;
-            /** @description The best first. */
+            /** @description The hosts, the best one first. */
             hosts: components["schemas"]["StandingView"][];
             planned_on?: string | null;
             resource: string;
@@ -1643,12 +2884,12 @@ export interface components {
             keeps_majority: boolean;
             /** @description How many more steps there are. */
             more: number;
-            /** @description The last changes before it, without which more would have run. */
+            /** @description The recent changes without which more resources would have run. */
             regrets: components["schemas"]["RegretView"][];
             /** @description Without monitors and notifications. */
             steps: components["schemas"]["PlanStep"][];
         };
-        /** @description Something that happened. */
+        /** @description A recent event. */
         PastView: {
             about_host?: string | null;
             cause: string;
@@ -1658,17 +2899,26 @@ export interface components {
             number: number;
             resource?: string | null;
             text: string;
-            /** @description The version of the configuration that it led to. */
+            /** @description The resulting version of the configuration. */
             version?: string | null;
             /** Format: int64 */
             wall_ms: number;
         };
-        /** @description A host, and whether a resource could go there. */
+        /** @description A host, and whether it is eligible for a resource. */
         Place: {
             host: string;
             /** @description The reasons why the resource cannot run there. Empty if it can. */
             obstacles: string[];
             runs_here: boolean;
+        };
+        /** @description A plan of the scheduler, which its host may still keep. */
+        PlanReference: {
+            /** Format: int64 */
+            at_ms: number;
+            cause: string;
+            host: string;
+            /** Format: int64 */
+            number: number;
         };
         /** @description A step of a plan. */
         PlanStep: {
@@ -1680,6 +2930,10 @@ export interface components {
             subject: string;
             /** @description `fence`, or the operation. */
             task: string;
+        };
+        PlannedMigration: {
+            target: string;
+            vm: string;
         };
         PoolList: {
             pools: components["schemas"]["PoolResource"][];
@@ -1701,6 +2955,23 @@ export interface components {
             vms: string[];
         };
         /** @description A pool of the site file. */
+        PoolUsage: {
+            /** Format: int64 */
+            free_mib?: number | null;
+            is_replicated: boolean;
+            name: string;
+            /**
+             * Format: int64
+             * @description The sizes are `null` until the pool has been measured.
+             */
+            size_mib?: number | null;
+            /**
+             * Format: int64
+             * @description The usage at which the pool counts as nearly full.
+             */
+            warn_percent: number;
+        };
+        /** @description A pool of the site file. */
         PoolView: {
             /** Format: int64 */
             free_mib?: number | null;
@@ -1715,33 +2986,50 @@ export interface components {
         PowerRequest: {
             action: components["schemas"]["VmAction"];
         };
-        /** @description Something that is wrong. */
+        /**
+         * @description The state of a host or resource during a [`Stretch`].
+         * @enum {string}
+         */
+        Presence: "running" | "stopped" | "down" | "unknown";
+        /** @description A problem. */
         ProblemView: {
+            acknowledged?: null | components["schemas"]["AcknowledgedView"];
             /** @description The records to acknowledge: `alarms` of a resource, or `fencings` of a host. */
             acknowledges?: string | null;
             /** @description The host whose power state an operator should check. */
             asks_about?: string | null;
+            /** @description Whether it is a warning that can be acknowledged by its key. */
+            can_acknowledge: boolean;
+            /** @description The cause and the reason, worded for a terminal. */
             cause: string;
             condition: components["schemas"]["State"];
             details: string[];
             fix: string;
             holds_up: string[];
             host?: string | null;
+            /** @description Identifies the problem on all hosts. */
+            key: string;
             kind: string;
-            /** @description A change that resolves the problem, for the list of changes. */
+            /** @description A change that resolves the problem. */
             proposal?: Record<string, never> | null;
             /** @description The step of `fix`, as data: `do` names it, and the other fields are its arguments. */
             remedy?: Record<string, never> | null;
             resource?: string | null;
+            /** @description The sentences below `title`. They name no command. */
+            sentences: string[];
             /** Format: int64 */
             since_ms?: number | null;
+            /** @description The ID of the task that has halted. */
+            task?: string | null;
+            /** @description The cause, worded for a page. */
+            title: string;
             /** @description `human`, `stuck`, `mending`, `risk`, `leftover`. */
             urgency: string;
             why: string;
         };
         /** @description Changes to preview or apply. */
         Proposed: {
-            /** @description Apply them although the outcome has `errors`. */
+            /** @description Whether to apply the changes although the preview has `errors`. */
             force?: boolean;
             /**
              * @description Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
@@ -1749,28 +3037,37 @@ export interface components {
              *     language, and the ids of the objects that it `replaces`.
              */
             proposals: Record<string, never>[];
-            /** @description The outcome that was seen. It is needed to apply them. */
+            /** @description The `seen` of the preview. It is needed to apply the changes. */
             seen?: string | null;
             /** @description The ids of objects with concurrent changes, which these changes override. */
             settled?: string[];
-            /** @description The version of the configuration that they were thought of with. */
+            /** @description The version of the configuration that the changes are based on. */
             since?: string | null;
-            /** @description How many resources will be stopped, in the words of who applies it; needed where it is more than one. */
+            /** @description The number of resources that will be stopped, as a confirmation. It is needed if there is more than one. */
             stops?: number | null;
         };
         /** @description The preview of moving a resource to a host. */
         ProspectView: {
             /** @description `here`, `no`, `live`, `restart`, `start` or `after-fencing`. */
             answer: string;
-            /** @description Why it would go back by itself if it is not held there. */
+            /** @description Why the resource would move back unless it is pinned there. */
             leaves: string[];
             /** @description The effects on other resources. */
             others: components["schemas"]["Line"][];
-            /** @description The host that has to be known to be off before. */
+            /** @description The host that must be confirmed off first. */
             waits_for?: string | null;
-            /** @description Why not. */
+            /** @description The reason, if that is not possible. */
             why: string[];
         };
+        /** @description What happens to each VM if its host fails. */
+        Protection: {
+            hosts: components["schemas"]["HostProtection"][];
+        };
+        /**
+         * @description A predefined role.
+         * @enum {string}
+         */
+        ReadyRole: "viewer" | "operator" | "administrator";
         /** @description The recovery after the loss of a host. */
         Recovery: {
             /** @description Advice on how to shorten the largest part. */
@@ -1783,7 +3080,7 @@ export interface components {
             /** @description Delays that are not included. */
             gaps: string[];
             host: string;
-            /** @description The resource that runs again last; none if nothing starts elsewhere. */
+            /** @description The resource that recovers last. `null` if none restarts on another host. */
             last?: string | null;
             parts: components["schemas"]["PartOfRecovery"][];
             /** @description The step of `advice`, as data: `do` names it, and the other fields are its arguments. */
@@ -1820,23 +3117,23 @@ export interface components {
         /** @description A remote node or guest node. */
         RemoteView: {
             condition: components["schemas"]["State"];
-            /** @description The host that is connected to it. */
+            /** @description The host that holds the node's connection. */
             host?: string | null;
-            /** @description Of a guest node: its virtual machine. */
+            /** @description The VM of a guest node. */
             machine?: string | null;
             name: string;
             reason: string;
             /** @description `online`, `standby`, `maintenance`, `unclean`, `offline`. */
             state: string;
         };
-        /** @description A resource that is no virtual machine. */
+        /** @description A resource that is not a VM. */
         ResourceView: {
             agent: string;
             condition: components["schemas"]["State"];
-            /** @description In how many others it is. */
+            /** @description The depth of nesting in groups and clones. */
             depth: number;
             hosts: string[];
-            /** @description It is left out where it is false. */
+            /** @description Omitted if false. */
             in_maintenance?: boolean | null;
             /** @description `primitive`, `group`, `clone` or `bundle`. */
             kind: string;
@@ -1845,6 +3142,13 @@ export interface components {
             /** @description The position in the configuration. Members follow their parent. */
             place: number;
             state: string;
+        };
+        /** @description The effects of a change. */
+        Review: {
+            /** @description One sentence for each effect. */
+            lines: string[];
+            /** @description Identifies this preview. The request that makes the change must repeat it. */
+            seen: string;
         };
         /** @description A constraint. */
         Rule: {
@@ -1868,27 +3172,63 @@ export interface components {
         SessionView: {
             user: string;
         };
-        /** @description Resources that are to move together. */
+        /** @description Resources to migrate together. */
         Several: {
             resources: string[];
         };
-        /** @description A host, and which of several resources get there if all of them move there at once. */
+        /** @description A host, and which of several resources would arrive if all migrated there at once. */
         SharedPlace: {
-            /** @description Those that get there. */
+            /** @description The resources that would arrive. */
             fit: string[];
-            /** @description Those that run there. */
+            /** @description The resources that already run there. */
             here: string[];
             host: string;
-            /** @description Those that do not. */
+            /** @description The resources that would not arrive. */
             stay: components["schemas"]["TurnedAway"][];
+        };
+        /** @description The result of losing some hosts. */
+        ShortfallView: {
+            /** @description Empty if the shortfall exists with all present hosts. */
+            lost: string[];
+            /** @description The hosts that would be overcommitted. */
+            overloaded: string[];
+            /** @description The resources that would not run. */
+            stranded: string[];
+        };
+        ShutdownPreview: {
+            /** @description The hosts that are not in the cluster now, and so are not shut down. */
+            absent: string[];
+            cluster: string;
+            /** @description The hosts that are shut down. */
+            hosts: string[];
+            seen: string;
+            /** @description The hosts that stay on, because they run resources that the cluster does not manage. */
+            staying: string[];
+        };
+        ShutdownRequest: {
+            /**
+             * @description Whether the hosts power off. Otherwise they only stop Hafen.
+             * @default false
+             */
+            power_off: boolean;
+            /**
+             * @description The `seen` of the preview.
+             * @default null
+             */
+            seen: string | null;
+            /**
+             * @description The cluster's name, typed.
+             * @default
+             */
+            typed: string;
         };
         /** @description A site file. */
         SiteFile: {
-            /** @description If not, the text describes what the hosts have. */
+            /** @description False if no file is stored. The text then describes the hosts' present setup. */
             is_stored: boolean;
             text: string;
         };
-        /** @description One host's part. */
+        /** @description The interfaces and LUNs of one host. */
         SiteHost: {
             interfaces: components["schemas"]["InterfaceView"][];
             luns: components["schemas"]["LunView"][];
@@ -1897,7 +3237,7 @@ export interface components {
         /** @description The output of `hafen site plan` or `apply`. */
         SiteOutput: {
             seen: string;
-            /** @description None while it runs. */
+            /** @description `null` while the command runs. */
             succeeded?: boolean | null;
             /** @description A plan as data: `effect`, `warnings`, `steps`, `changes_resources`, `needs_erase`, `needs_overwrite` and `details`. */
             summary?: Record<string, never> | null;
@@ -1915,20 +3255,31 @@ export interface components {
             erase?: string[];
             /** @description Whether lines that were written by hand may be lost. */
             overwrite?: boolean;
-            /** @description That of the plan. It is needed to apply. */
+            /** @description The `seen` of the plan. It is needed to apply the file. */
             seen?: string | null;
             text: string;
+        };
+        /** @description An SMTP server. */
+        SmtpSettings: {
+            ca_file?: string | null;
+            /** @description A secret. */
+            password?: string | null;
+            /** @description `HOST` or `HOST:PORT`. */
+            server: string;
+            /** @description `starttls`, `tls` or `none`. */
+            tls: string;
+            user?: string | null;
         };
         /** @description The score of a resource on a host. */
         StandingView: {
             chosen: boolean;
             host: string;
             runs_here: boolean;
-            /** @description Nothing: in an opt-in cluster nothing allows it there. */
+            /** @description `null` in an opt-in cluster, if no rule allows the resource there. */
             score?: string | null;
             /** @description The components of the score, in order. */
             steps: components["schemas"]["ScoreStep"][];
-            /** @description Why the host can run nothing now, if so. */
+            /** @description The reason, if the host cannot run any resource now. */
             unavailable?: string | null;
         };
         /**
@@ -1941,16 +3292,36 @@ export interface components {
             host: string;
             resources: string[];
         };
+        /** @description A period in one state. It lasts until the next one begins. */
+        Stretch: {
+            /** Format: int64 */
+            from_ms: number;
+            /** @description The hosts on which the resource runs, or ran last. */
+            hosts: string[];
+            state: components["schemas"]["Presence"];
+        };
         /** @description The choices for a new VM. */
         Supplies: {
-            /** @description Those of the site file. */
+            /** @description The bridges of the site file. */
             bridges: string[];
             /** @description The cluster's `vm-folder`. */
             folder?: string | null;
+            /**
+             * Format: int64
+             * @description The same for virtual CPUs.
+             */
+            most_cpus?: number | null;
+            /**
+             * Format: int64
+             * @description The memory that the largest host has for VMs. `null` until all hosts are measured.
+             */
+            most_memory_mib?: number | null;
             pools: components["schemas"]["PoolView"][];
         };
         /** @description Work that takes longer than a moment. Times are in milliseconds since the Unix epoch. */
         Task: {
+            /** @description Whether a cancel would take effect at the current step. Otherwise it waits for a step that allows it. */
+            can_cancel: boolean;
             /** @description The class of its failure: `invalid`, `not-found`, `conflict`, `permission`, `unavailable` or `other`. */
             cause?: string | null;
             /** Format: int64 */
@@ -1959,7 +3330,10 @@ export interface components {
             ended_ms?: number | null;
             /** @description The host that runs it, or ran it last. */
             host?: string | null;
+            /** @description The hosts that it works on. */
+            hosts: string[];
             id: string;
+            is_cancel_requested: boolean;
             is_ended: boolean;
             kind: string;
             /** @description Empty in the list of tasks. */
@@ -1999,19 +3373,198 @@ export interface components {
             /** Format: int64 */
             total?: number | null;
         };
-        /** @description A resource that does not get to a host with the others. */
+        /** @description The states of a host or resource over time. */
+        TimelineLane: {
+            is_host: boolean;
+            name: string;
+            stretches: components["schemas"]["Stretch"][];
+        };
+        /** @description The hosts and resources whose state has changed in a period. */
+        TimelineView: {
+            /** @description The times at which users changed the configuration. */
+            changes: number[];
+            /** Format: int64 */
+            from_ms: number;
+            /** @description Hosts first. */
+            lanes: components["schemas"]["TimelineLane"][];
+            /** @description The number of lanes that are left out. Those with failures go last. */
+            more: number;
+            /** @description Newest first. */
+            plans: components["schemas"]["PlanReference"][];
+            /** Format: int64 */
+            to_ms: number;
+        };
+        TokenRequest: {
+            /** @description The `seen` of the preview. It is needed to create the token. */
+            seen?: string | null;
+            token: components["schemas"]["TokenSpec"];
+        };
+        /** @enum {string} */
+        TokenRoleName: "viewer" | "operator" | "creator" | "administrator";
+        /** @description The secret of a new token. It is not stored, and cannot be shown again. */
+        TokenSecret: {
+            name: string;
+            secret: string;
+        };
+        /** @description The settings of a new token. */
+        TokenSpec: {
+            /** @description For a creator: the bridges that its VMs may use. */
+            bridges?: string[];
+            /** @description A duration such as `90d`, a date, or `never`. */
+            expires: string;
+            name: string;
+            /** @description For a creator: the pools in which it may create disks. */
+            pools?: string[];
+            /** @description For a creator. The default is the token's name and a dash. */
+            prefix?: string | null;
+            role: components["schemas"]["TokenRoleName"];
+        };
+        /** @description An API token, without its secret. */
+        TokenView: {
+            bridges: string[];
+            /** Format: int64 */
+            created_ms: number;
+            expired: boolean;
+            /**
+             * Format: int64
+             * @description `null` means never.
+             */
+            expires_ms?: number | null;
+            /**
+             * Format: int64
+             * @description A host forgets the uses when its daemon restarts.
+             */
+            last_used_ms?: number | null;
+            name: string;
+            pools: string[];
+            /** @description For a creator: the beginning of the names of its VMs. */
+            prefix?: string | null;
+            role: components["schemas"]["TokenRoleName"];
+        };
+        /** @description The API tokens. */
+        TokensView: {
+            /** @description Whether the last uses come from all hosts that answer. Otherwise they are those of this host. */
+            has_all_uses: boolean;
+            /** @description Whether the user may create and revoke tokens. A token never may. */
+            may_change: boolean;
+            tokens: components["schemas"]["TokenView"][];
+        };
+        /** @description A resource that would not arrive on a host with the others. */
         TurnedAway: {
             resource: string;
-            /** @description Why, a sentence each. */
+            /** @description The reasons, as sentences. */
             why: string[];
         };
         /** @description A text up to the cursor. */
         Typed: {
             text: string;
         };
+        /** @description A message that not all targets have accepted yet. */
+        UndeliveredAlert: {
+            /** Format: int64 */
+            at_ms: number;
+            body: string;
+            subject: string;
+            targets: string[];
+        };
+        UpdatePreview: {
+            /** @description The hosts in their order. */
+            hosts: string[];
+            /** @description The reasons why it cannot begin. */
+            refusals: string[];
+            seen: string;
+            /** @description The interruptions, the hosts that are skipped, and protection that is missing meanwhile. */
+            warnings: string[];
+        };
+        /** @description The options of `hafen update`. */
+        UpdateRequest: {
+            /**
+             * @description Empty means all hosts.
+             * @default []
+             */
+            hosts: string[];
+            /**
+             * @description For a host whose VMs cannot all migrate: `refuse`, `stop` or `skip`.
+             * @default refuse
+             */
+            if_blocked: string;
+            /**
+             * @description Whether errors that the checks report before a host's turn are accepted.
+             * @default false
+             */
+            ignore_errors: boolean;
+            /**
+             * @description `if-needed`, `always` or `never`.
+             * @default if-needed
+             */
+            reboot: string;
+            /**
+             * @description The `seen` of the preview.
+             * @default null
+             */
+            seen: string | null;
+            /**
+             * Format: int64
+             * @description How long one VM is watched on each updated host. The default is 60.
+             * @default null
+             */
+            watch_seconds: number | null;
+        };
+        /** @description A system user or group. */
+        UserView: {
+            /** @description The IDs of custom roles. */
+            custom: string[];
+            is_group: boolean;
+            /** @description The hosts on which the user, or every member of the group, is missing from `haclient`. */
+            missing_on: string[];
+            name: string;
+            /** @description The VMs, resources and tags to which an operator is limited. */
+            operates: string[];
+            role?: null | components["schemas"]["ReadyRole"];
+        };
+        /** @description A change of roles. */
+        UsersChange: {
+            /** @enum {string} */
+            do: "grant";
+            is_group: boolean;
+            name: string;
+            role: components["schemas"]["ReadyRole"];
+            tags: string[];
+            vms: string[];
+        } | {
+            /** @enum {string} */
+            do: "revoke";
+            is_group: boolean;
+            name: string;
+        } | {
+            /** @enum {string} */
+            do: "enforce";
+            enabled: boolean;
+        };
+        UsersRequest: {
+            access: components["schemas"]["UsersChange"];
+            /** @description The `seen` of the preview. It is needed to apply the change. */
+            seen?: string | null;
+        };
+        /** @description The users and groups with their roles. */
+        UsersView: {
+            /** @description Whether roles are enforced. Otherwise every member of `haclient` has all rights. */
+            is_enforced: boolean;
+            /** @description Whether the user may change roles. */
+            may_change: boolean;
+            /** @description Whether the user would still be an administrator with roles enforced. */
+            may_enforce: boolean;
+            /** @description The tags to which an operator can be limited. */
+            tags: string[];
+            /** @description The hosts whose accounts could not be read. Accounts are read only for an administrator. */
+            unchecked: string[];
+            /** @description Those with a role. An administrator also gets the members of `haclient` who have none. */
+            users: components["schemas"]["UserView"][];
+        };
         /** @description A snapshot of the cluster. */
         View: {
             about: components["schemas"]["About"];
+            fencing?: null | components["schemas"]["FencingCoverage"];
             /** @description By name. */
             hosts: {
                 [key: string]: components["schemas"]["HostView"];
@@ -2022,6 +3575,7 @@ export interface components {
             };
             /** @description Recent events, the newest first. */
             past: components["schemas"]["PastView"][];
+            pools?: components["schemas"]["PoolUsage"][];
             /** @description Problems, the most urgent first. */
             problems: components["schemas"]["ProblemView"][];
             /** @description The remote nodes and guest nodes that have joined. */
@@ -2062,6 +3616,56 @@ export interface components {
          * @enum {string}
          */
         VmAction: "start" | "stop" | "force-off" | "reboot" | "reset" | "pause" | "resume" | "restart";
+        /** @description A network card. */
+        VmCard: {
+            mac?: string | null;
+            model?: string | null;
+            /** @description The bridge or libvirt network. */
+            network?: string | null;
+        };
+        /** @description A VM's settings and devices. */
+        VmDetails: {
+            /** Format: int64 */
+            cpus?: number | null;
+            devices: components["schemas"]["VmDevices"];
+            /** @description The disks that only this VM writes. */
+            disks: components["schemas"]["VmDetailsDisk"][];
+            /** @description The entity tag of the settings, for `If-Match` in `PUT /api/v2/vms/{name}`. */
+            etag: string;
+            /** @description Whether the cluster keeps a libvirt or xl definition of the VM. */
+            has_definition: boolean;
+            /** @description `kvm`, `xen`, `qemu` for plain QEMU, or `null` for another package's agent. */
+            hypervisor?: string | null;
+            /** @description False with `is-managed=false`, or while the whole cluster is in maintenance mode. */
+            is_managed: boolean;
+            /** Format: int64 */
+            max_memory_mib?: number | null;
+            /** Format: int64 */
+            memory_mib?: number | null;
+            migrates_to?: string | null;
+            notes: string;
+            /** @description The changes that wait for a restart, as the VM's host last reported. */
+            pending_restart?: string | null;
+            /** Format: int32 */
+            priority: number;
+            should_run: boolean;
+            tags: string[];
+        };
+        VmDetailsDisk: {
+            /** @description The disk's name in the guest. */
+            name: string;
+            path: string;
+            pool?: string | null;
+            /** @description `lvm`, `ocfs2`, `drbd` or `directory`. */
+            pool_kind?: string | null;
+        };
+        /** @description The devices other than a VM's own disks. */
+        VmDevices: {
+            cards: components["schemas"]["VmCard"][];
+            has_screen: boolean;
+            /** @description CDs, and disks that are read-only or shared. */
+            media: components["schemas"]["VmMedium"][];
+        };
         /** @description A disk that the VM writes. */
         VmDisk: {
             /** @description Its name in the guest. */
@@ -2069,8 +3673,37 @@ export interface components {
             path: string;
             pool?: string | null;
         };
+        VmDiskSizes: {
+            /** @description By the disks' names. A size that is not known is left out. */
+            sizes_mib: {
+                [key: string]: number;
+            };
+        };
+        VmGuest: {
+            guest?: null | components["schemas"]["GuestFacts"];
+        };
         VmList: {
             vms: components["schemas"]["Vm"][];
+        };
+        VmMedium: {
+            /** @description `cd`, `read-only` or `shared`. */
+            kind: string;
+            name: string;
+            path: string;
+        };
+        VmProtection: {
+            /** @description Whether the fencing and the start were measured before. Otherwise `seconds` includes their timeouts. */
+            is_measured?: boolean;
+            name: string;
+            /** @description Why the VM is not protected. Beside a target, it is a warning. */
+            reason: string | null;
+            /**
+             * Format: int64
+             * @description The estimated time from the failure until the VM has started. `null` if it is unknown.
+             */
+            seconds: number | null;
+            /** @description The host on which the VM restarts. `null` if the VM is not protected. */
+            target: string | null;
         };
         /** @description The settings of a VM. One that is left out or `null` stays as it is. The reply to a `GET` can be sent back. */
         VmRequest: {
@@ -2121,8 +3754,13 @@ export interface components {
             status?: Record<string, never> | null;
             tags?: string[] | null;
         };
+        VmSerialLog: {
+            /** @description `null` if the VM has no serial log, or the user is no administrator. */
+            text?: string | null;
+        };
         /** @description The current state of a VM. It is output only. */
         VmStatus: {
+            guest?: null | components["schemas"]["GuestFacts"];
             host?: string | null;
             macs: string[];
             /** @description The target of its live migration. */
@@ -2140,6 +3778,13 @@ export interface components {
             cluster: components["schemas"]["Field"][];
             /** @description The meta attributes of a resource. */
             resource: components["schemas"]["Field"][];
+        };
+        /** @description An additional HTTP header. */
+        WebhookHeader: {
+            /** @description Empty for a user who may not see secrets. */
+            name: string;
+            /** @description A secret. */
+            value?: string | null;
         };
         /** @description A change of VMs. Sizes are texts such as `4G`; a number alone is in MiB. */
         Wish: (components["schemas"]["NewMachine"] & {
@@ -2181,6 +3826,11 @@ export interface components {
             vm: string;
         } | {
             /** @enum {string} */
+            change: "rename";
+            name: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
             change: "delete";
             vm: string;
             with_disks: boolean;
@@ -2199,7 +3849,7 @@ export interface components {
         Word: {
             /** @description The value of `asks` that the user saw. If the cluster now needs another confirmation, nothing is done. */
             asks?: string | null;
-            /** @description How they know: for the record. */
+            /** @description How the user knows that the host is off. It is logged. */
             how?: string;
             /** @description The host's name, typed. */
             typed: string;
@@ -2208,7 +3858,7 @@ export interface components {
         Would: {
             condition: string;
             outcome: string;
-            /** @description The changes that bring it about; empty where nobody can. */
+            /** @description The changes that create the condition. Empty if no change can. */
             proposals: Record<string, never>[];
             side_effects: string;
         };
@@ -2236,6 +3886,33 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AboutConsole"];
+                };
+            };
+        };
+    };
+    list_activity: {
+        parameters: {
+            query?: {
+                about?: string;
+                from?: number;
+                to?: number;
+                search?: string;
+                kind?: string;
+                minor?: boolean;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ActivityList"];
                 };
             };
         };
@@ -2279,6 +3956,232 @@ export interface operations {
                 };
             };
             404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    test_alert_target: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertTest"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_alerts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertsView"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_alert_change: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertRequest"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_alert_deliveries: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertDeliveries"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    preview_alert_change: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Review"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    try_alert_change: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["AlertRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["AlertTest"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    get_balance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BalancePlan"];
+                };
+            };
+            403: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -2774,6 +4677,101 @@ export interface operations {
             };
         };
     };
+    get_host_details: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostDetails"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_evacuation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EvacuationRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MaintenanceStarted"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    consider_evacuation: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["EvacuationRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["EvacuationPreview"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     fence: {
         parameters: {
             query?: never;
@@ -2826,6 +4824,38 @@ export interface operations {
             };
         };
     };
+    host_load: {
+        parameters: {
+            query?: {
+                /** @description `hour`, `day`, `week` or `year` */
+                span?: string;
+            };
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LoadChart"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     plan: {
         parameters: {
             query: {
@@ -2847,6 +4877,141 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["PastPlan"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    retry_fencing: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Said"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_host_transfers: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostTransfer"][];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_incidents: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["IncidentList"];
+                };
+            };
+        };
+    };
+    get_incident: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Incident"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    get_incident_report: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "text/markdown": string;
                 };
             };
             404: {
@@ -2884,6 +5049,55 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    create_join_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["JoinToken"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    cluster_load: {
+        parameters: {
+            query?: {
+                /** @description `hour`, `day`, `week` or `year` */
+                span?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LoadChart"];
                 };
             };
         };
@@ -2944,6 +5158,47 @@ export interface operations {
             };
         };
     };
+    list_maintenance: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MaintenanceRun"][];
+                };
+            };
+        };
+    };
+    list_marks: {
+        parameters: {
+            query?: {
+                about?: string;
+                from?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChartMark"][];
+                };
+            };
+        };
+    };
     openapi: {
         parameters: {
             query?: never;
@@ -2993,6 +5248,60 @@ export interface operations {
                 };
             };
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    acknowledge_problem: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    unacknowledge_problem: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            403: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -3119,6 +5428,33 @@ export interface operations {
             };
         };
     };
+    get_protection: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Protection"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     explained: {
         parameters: {
             query?: never;
@@ -3164,6 +5500,27 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+        };
+    };
+    get_availability: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Availability"];
+                };
             };
         };
     };
@@ -3233,6 +5590,64 @@ export interface operations {
             };
         };
     };
+    vm_details: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VmDetails"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    vm_disk_sizes: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VmDiskSizes"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     disk: {
         parameters: {
             query?: never;
@@ -3254,6 +5669,35 @@ export interface operations {
                 };
             };
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    vm_guest: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VmGuest"];
+                };
+            };
+            404: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -3322,6 +5766,67 @@ export interface operations {
             };
         };
     };
+    vm_load: {
+        parameters: {
+            query?: {
+                /** @description `hour`, `day`, `week` or `year` */
+                span?: string;
+            };
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LoadChart"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    vm_serial_log: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["VmSerialLog"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     session: {
         parameters: {
             query?: never;
@@ -3340,6 +5845,70 @@ export interface operations {
                 };
             };
             401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    consider_shutdown: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ShutdownPreview"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_shutdown: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["ShutdownRequest"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -3507,6 +6076,361 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Supplies"];
+                };
+            };
+        };
+    };
+    get_timeline: {
+        parameters: {
+            query?: {
+                about?: string;
+                from?: number;
+                to?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TimelineView"];
+                };
+            };
+        };
+    };
+    list_tokens: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TokensView"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    create_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TokenRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["TokenSecret"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    preview_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TokenRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Review"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    revoke_token: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_update: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UpdateRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["MaintenanceStarted"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    consider_update: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UpdateRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UpdatePreview"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_users: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UsersView"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_users_change: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UsersRequest"];
+            };
+        };
+        responses: {
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    preview_users_change: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["UsersRequest"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Review"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_host_versions: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["HostVersions"][];
                 };
             };
         };
@@ -3836,10 +6760,48 @@ export interface operations {
             };
         };
     };
+    resume_task: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Task"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     list_vms: {
         parameters: {
             query?: {
                 tag?: string;
+                guests?: boolean;
             };
             header?: never;
             path?: never;

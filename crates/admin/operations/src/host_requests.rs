@@ -10,12 +10,16 @@ use crate::hypervisor::COPY_TIMEOUT;
 hafen_rpc::calls! {
     /// Returns Corosync's times for detecting a lost host.
     "host.detection-times" => GetDetectionTimes {} -> DetectionTimes;
+    /// Returns whether the files and networks of the host belong to its daemon. Those of a simple lab's host do not.
+    "host.has-own-setup" => HasOwnSetup {} -> bool;
     /// Returns the users who can reach the daemon.
     "host.accounts" => ListAccounts {} -> Accounts;
     /// Returns the event log.
     "host.events" => ListEvents {} -> Vec<Event>;
     /// Returns the input of a transition that this host has planned.
     "host.transition-input" => GetTransitionInput { number: u64 } -> String;
+    /// Issues a token for one new host, as `hafen token` does.
+    "host.create-join-token" => CreateJoinToken { lifetime_seconds: u64 } -> JoinCommand;
     /// Returns the output of `hafen site init`.
     "site.init" => InitSite {} -> PrintedOutput;
     /// Returns the result of `hafen site plan`.
@@ -28,6 +32,17 @@ hafen_rpc::calls! {
     "fix.plan" => PlanHostFix { fix: HostFix } -> PrintedOutput;
     /// Carries a fix out.
     "fix.apply" => ApplyHostFix { fix: HostFix } -> PrintedOutput, timeout = COPY_TIMEOUT;
+}
+
+impl crate::ReadCall for GetDetectionTimes {}
+impl crate::ReadCall for ListEvents {}
+
+/// The command that adds a host. It has no `Debug`, because it contains the token.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct JoinCommand {
+    pub command: String,
+    /// When the token expires, in seconds since the Unix epoch.
+    pub expires: u64,
 }
 
 /// A fix that changes the hosts and not only the configuration.

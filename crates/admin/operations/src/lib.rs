@@ -5,6 +5,7 @@
 //! [`Cluster::forecast`] previews an operation on a draft.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+pub mod acknowledgements;
 mod adopt;
 pub mod alert_targets;
 pub mod api_tokens;
@@ -18,9 +19,11 @@ mod cluster;
 mod commit;
 mod condition;
 mod consent;
+mod failover;
 mod failure;
 mod failures;
 mod fencing;
+pub mod guests;
 mod harmful_changes;
 mod history;
 mod host_requests;
@@ -38,6 +41,7 @@ mod power_cut;
 mod problems;
 mod proposal_goals;
 mod proposals;
+mod reading;
 mod released_texts;
 mod resource;
 mod restart;
@@ -47,7 +51,8 @@ mod site_tasks;
 mod snapshot;
 mod switches;
 pub mod tasks;
-mod users;
+pub mod timeline;
+pub mod users;
 mod validity;
 mod values;
 mod vms;
@@ -56,7 +61,7 @@ pub use adopt::adoption;
 pub use attributes::{Attribute, AttributeOwner, Host, Scope};
 pub use batch_moves::BatchMovePreview;
 pub use budgets::shortening;
-pub use capacity::CapacityReport;
+pub use capacity::{CapacityReport, vm_sizes};
 pub use change_preview::{
     AppliedProposals, ChangePreview, ConflictingObject, ProposalError, StayingResource,
 };
@@ -66,6 +71,7 @@ pub use condition::Condition;
 pub use consent::{
     AlwaysConsent, Consent, Danger, danger, fencings_after_maintenance, named_parts, reconfigured,
 };
+pub use failover::{HostFailover, VmFailover, VmRestart};
 pub use failure::{ChangeError, Failure};
 pub use failures::{CleanupScope, forgotten};
 pub use fencing::{DrillResult, Fence};
@@ -73,9 +79,9 @@ pub use hafen_rpc::{Call, calls};
 pub use harmful_changes::HarmfulChange;
 pub use history::{ChangedObject, PastChange};
 pub use host_requests::{
-    ApplyHostFix, BeginSiteApply, DetectionTimes, GetDetectionTimes, GetSiteApplyOutput, GetTransitionInput,
-    HostFix, InitSite, ListAccounts, ListEvents, PlanEffect, PlanHostFix, PlanSite, PlanStep, PlanSummary,
-    PrintedOutput, SitePlan, SiteRequest,
+    ApplyHostFix, BeginSiteApply, CreateJoinToken, DetectionTimes, GetDetectionTimes, GetSiteApplyOutput,
+    GetTransitionInput, HasOwnSetup, HostFix, InitSite, JoinCommand, ListAccounts, ListEvents, PlanEffect,
+    PlanHostFix, PlanSite, PlanStep, PlanSummary, PrintedOutput, SitePlan, SiteRequest,
 };
 pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
 pub use move_preview::{MoveEffects, MoveMethod, MovePreview, StrandedResources};
@@ -84,11 +90,12 @@ pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{
-    OfferedAction, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, halted_task,
-    names, problems,
+    OfferedAction, Overview, Problem, ProblemSource, Urgency, failure_words, fencing_details, fencing_words,
+    halted_task, names, problems,
 };
 pub use proposal_goals::ProposalGoals;
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
+pub use reading::{READ_TIMEOUT, ReadCall};
 pub use resource::ResourceLookup;
 pub use restart::{
     RestartError, RestartErrorCause, RestartObserver, RestartOptions, RestartProgress, RollbackOutcome,
@@ -105,5 +112,5 @@ pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, Val
 pub use vms::{
     ChangeVm, CloneVm, CreateVm, DeleteVm, DiskSpec, GUESTS_BUSY, Import, NOTES_BYTES_MAXIMUM, OLD_STORAGE,
     OfflineState, PreparedChange, RenameVm, Resize, Storage, TAGS_MAXIMUM, VM_TROUBLES, VmKind, VmSpec,
-    VmWork, is_unfit, notes_of, set_notes, set_tags, tags_of, vms_with_tag,
+    VmWork, is_unfit, largest_host, notes_of, set_notes, set_tags, tags_by_object, tags_of, vms_with_tag,
 };

@@ -27,6 +27,7 @@ mod remotes;
 mod server;
 mod sessions;
 mod shares;
+mod timeline;
 mod view;
 mod worker;
 

@@ -6,7 +6,7 @@ use hafen_api::{Event, EventKind, EventResult};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Something that happened.
+/// A recent event.
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub(crate) struct PastView {
     number: u64,
@@ -15,7 +15,7 @@ pub(crate) struct PastView {
     kind: String,
     text: String,
     cause: String,
-    /// The version of the configuration that it led to.
+    /// The resulting version of the configuration.
     version: Option<String>,
     resource: Option<String>,
     about_host: Option<String>,

@@ -68,7 +68,10 @@ pub(crate) struct Console {
     attempts: Mutex<Attempts>,
     pub(crate) tokens: Arc<TokenCheck>,
     pub(crate) vms: api::v2::vms::VmCache,
+    pub(crate) protection: api::protection::ProtectionCache,
     pub(crate) health: api::v2::health::HealthCache,
+    pub(crate) series: api::load::KnownSeries,
+    pub(crate) timeline: crate::timeline::TimelineCache,
     work: Arc<Semaphore>,
     work_shares: Shares,
     pub(crate) screen_shares: Shares,
@@ -90,7 +93,10 @@ impl Console {
             live: Live::new(Arc::clone(&settings.connect)),
             tokens: Arc::new(TokenCheck::new(Arc::clone(&settings.connect))),
             vms: Default::default(),
+            protection: Default::default(),
             health: Default::default(),
+            timeline: Default::default(),
+            series: Default::default(),
             connect: settings.connect,
             others: settings.others,
             authenticator,
@@ -196,7 +202,7 @@ impl Console {
             ApiError::new(
                 StatusCode::SERVICE_UNAVAILABLE,
                 RefusalCode::Busy,
-                "The console is busy: try again",
+                "The console is busy. Try again",
             )
         };
         let place = async {
@@ -214,7 +220,11 @@ impl Console {
             act(&console)
         });
         let broken = |_| {
-            ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, RefusalCode::Broken, "The console has failed")
+            ApiError::new(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                RefusalCode::Broken,
+                "The console had an internal error",
+            )
         };
         done.await.map_err(broken)?
     }
@@ -289,8 +299,13 @@ impl Server {
 
     /// Serves requests until the process ends.
     pub fn run(self) -> Result<Infallible, ConsoleError> {
+        self.run_with(None)
+    }
+
+    /// Like [`Self::run`], with further routes for users who have logged in.
+    pub fn run_with(self, routes: Option<Router>) -> Result<Infallible, ConsoleError> {
         tracing::info!("the console listens on {}", self.url());
-        let router = router(&self.console);
+        let router = router(&self.console, routes);
         self.runtime.spawn(watch_accounts(Arc::clone(&self.console)));
         self.runtime.block_on(accept(self.listener, self.acceptor, router))
     }
@@ -331,8 +346,10 @@ fn acceptor(certificate: &str, key: &str) -> Result<(TlsAcceptor, String), Conso
     Ok((TlsAcceptor::from(Arc::new(config)), begin.join(" ")))
 }
 
-fn router(console: &Arc<Console>) -> Router {
-    Router::new()
+fn router(console: &Arc<Console>, further: Option<Router>) -> Router {
+    let guard = middleware::from_fn_with_state(Arc::clone(console), crate::access::logged_in);
+    further
+        .map_or_else(Router::new, |routes| routes.route_layer(guard).with_state(()))
         .merge(api::router(console))
         .route("/metrics", axum::routing::get(metrics::metrics))
         .fallback(assets::serve)
@@ -349,7 +366,7 @@ fn router(console: &Arc<Console>) -> Router {
 async fn in_time(request: Request, next: Next) -> Response {
     match tokio::time::timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, "That took too long")
+        Err(_) => ApiError::new(StatusCode::GATEWAY_TIMEOUT, RefusalCode::TooSlow, "The request timed out")
             .into_response(),
     }
 }

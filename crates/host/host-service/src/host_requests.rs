@@ -39,15 +39,24 @@ pub(crate) fn own_host() -> Result<Host, String> {
     }
 }
 
+pub(crate) fn events(_: call::ListEvents) -> Result<Vec<Event>, String> {
+    to_reply(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
+}
+
+pub(crate) fn detection_times(_: call::GetDetectionTimes) -> Result<call::DetectionTimes, String> {
+    to_reply(detection::of(&own_host()?))
+}
+
 pub(crate) fn add_to(methods: &mut Methods) {
+    methods.add(|_: call::HasOwnSetup| Ok(own_host().is_ok()));
     methods.add(|_: call::ListAccounts| Ok(hafen_system::accounts::clients()));
-    methods.add(|_: call::ListEvents| {
-        to_reply(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
-    });
     methods.add(|call::GetTransitionInput { number }| to_reply(daemon()?.transition_input(number)));
     methods
         .add(|_: RunCheck| Ok(hafen_check::judge(&hafen_check::collect(&own_host()?, false, &mut |_| {}))));
-    methods.add(|_: call::GetDetectionTimes| to_reply(detection::of(&own_host()?)));
+    methods.add(|call::CreateJoinToken { lifetime_seconds }| {
+        let (token, command) = to_reply(hafen_membership::init::token(&own_host()?, lifetime_seconds))?;
+        Ok(call::JoinCommand { command, expires: token.expires })
+    });
     methods.add(|_: GetSiteOverview| to_reply(hafen_site_apply::overview(&own_host()?)));
     methods.add(|_: call::InitSite| own_host().and_then(|_| to_reply(background_apply::init())));
     methods.add(|call::PlanSite { site }| own_host().and_then(|_| to_reply(background_apply::plan(&site))));

@@ -4,8 +4,10 @@
 //! starts one process for each session that makes a call, so that hung storage or a hung libvirtd cannot block the daemon.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+mod alerts;
 mod changes;
 mod console;
+mod details;
 mod files;
 mod grow;
 mod hardware;
@@ -13,6 +15,7 @@ mod host_requests;
 mod libvirt;
 mod listing;
 mod load;
+mod load_history;
 mod maintenance;
 mod merge;
 mod methods;
@@ -48,6 +51,13 @@ fn deadline() -> Deadline {
 /// Lists the methods, for the daemon's handshake.
 pub fn welcome() -> Welcome {
     methods::all().welcome()
+}
+
+/// Lists the methods that any user who may read the cluster can call.
+pub fn readable() -> Welcome {
+    let mut readable = methods::Methods::default();
+    methods::readable(&mut readable);
+    readable.welcome()
 }
 
 /// Serves one session, or writes a disk that a session has ordered.

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 
+use hafen_operations::ReadCall;
 use hafen_operations::api_tokens::{ListTokenUses, local_token_uses};
 
 use crate::changes::DiskWatch;
@@ -16,24 +17,48 @@ pub(crate) struct SessionState {
     pub(crate) inventory: Inventory,
     pub(crate) disks: DiskWatch,
     pub(crate) statistics: hafen_hypervisor::libvirt::client::statistics::Statistics,
+    /// Restarts the timer that ends a session whose copies of the load have ceased.
+    pub(crate) idle_timer: Option<std::sync::mpsc::Sender<()>>,
     /// The console that the session carries after the current reply.
     pub(crate) console: Option<File>,
 }
 
 pub(crate) type Methods = hafen_rpc::Methods<SessionState, String>;
 
+/// Adds the methods that any user who may read the cluster can call.
+pub(crate) fn readable(methods: &mut Methods) {
+    add_readable(methods, host_requests::events);
+    add_readable(methods, crate::load_history::read);
+    add_readable(methods, hafen_hypervisor::libvirt::guest::read);
+    add_readable(methods, crate::grow::read_sizes);
+    add_readable(methods, host_requests::detection_times);
+    add_readable(methods, crate::details::software);
+    add_readable(methods, crate::details::details);
+    add_readable(methods, crate::details::clock);
+    add_readable(methods, crate::migrations::list);
+    add_readable(methods, crate::alerts::deliveries);
+}
+
+fn add_readable<C: ReadCall + 'static>(methods: &mut Methods, handler: fn(C) -> Result<C::Reply, String>) {
+    methods.add(handler);
+}
+
 /// Builds the table. The daemon calls this too, for the names, so it must do no I/O.
 pub(crate) fn all() -> Methods {
     let mut methods = Methods::default();
+    readable(&mut methods);
     methods.add(crate::migrations::read);
     methods.add(crate::migrations::abort);
+    methods.add(crate::alerts::test);
     vm_requests::add_to(&mut methods);
     host_requests::add_to(&mut methods);
     crate::maintenance::add_to(&mut methods);
     methods.add_with_state(crate::load::sample);
     methods.add(crate::load::plan_host_loss);
+    methods.add_with_state(crate::load_history::copy);
     methods.add(hafen_hypervisor::power::locate);
     methods.add(hafen_hypervisor::power::act);
+    methods.add(hafen_hypervisor::libvirt::guest::serial_log);
     crate::new_disks::add_to(&mut methods);
     methods.add(|_: ListTokenUses| {
         local_token_uses(&mut host_requests::daemon()?).map_err(|why| why.to_string())

@@ -3,9 +3,12 @@
 mod accounts;
 mod api;
 mod automation;
+mod charts;
 mod creator;
+mod demo;
 mod http;
 mod large;
+mod large_load;
 mod limits;
 mod pages;
 mod random;
@@ -188,6 +191,11 @@ fn unauthenticated_clients_get_nothing() {
         ask(console.address, request, &headers, body).status
     };
     assert_eq!(with(&[], "GET /api/v1/session", ""), 200);
+    assert_eq!(
+        with(&[], "POST /api/demo", r#"{"action":"heal"}"#),
+        404,
+        "only the demo's console has that route"
+    );
     // The browser also sends the cookie with requests from another site's page.
     let consider = ("POST /api/v1/proposals/consider", r#"{"proposals":[]}"#);
     assert_eq!(with(&[("origin", "https://example.org")], consider.0, consider.1), 403);
@@ -347,31 +355,6 @@ fn the_port_opens_when_the_first_user_joins_the_group() {
     assert_eq!([log_in("127.0.0.1"), log_in("127.0.0.2")], ["401", "000"]);
     write_users(folder.path(), "ops1");
     eventually("it listens on all addresses", || log_in("127.0.0.2") == "200");
-}
-
-#[test]
-fn the_demo_prints_a_log_in_that_works() {
-    if !can_hold_a_lab() {
-        return;
-    }
-    let place = LabFolder::new();
-    // Use a private network namespace, so that the console's port is free.
-    let mut demo = Command::new("unshare");
-    demo.args(["--net", "sh", "-euc", "ip link set lo up; exec \"$@\"", "sh", EXECUTABLE]);
-    demo.args(["lab", "demo", "--hosts", "1", "--vms", "0"]).env("HAFEN_LAB", place.layout().root());
-    let mut demo = demo.stdout(Stdio::piped()).spawn().expect("it starts");
-    let mut lines = BufReader::new(demo.stdout.take().expect("piped")).lines().map_while(Result::ok);
-    let line = lines.find(|line| line.to_lowercase().contains("web console")).unwrap_or_default();
-    let pattern = regex_lite::Regex::new(r"(http\S+) +user (\w+), password (\w+)").expect("a pattern");
-    let status = pattern.captures(&line).map(|found| log_in_beside(&demo, &found[1], &found[2], &found[3]));
-    kill_process(Pid::from_child(&demo), Signal::TERM).expect("it is there");
-    demo.wait().expect("it ends");
-    assert_eq!(status.as_deref(), Some("200"), "{line}");
-}
-
-#[test]
-fn full_both_themes_and_widths() {
-    pages::with_guests("tests/looks.test.mjs");
 }
 
 #[test]

@@ -23,10 +23,10 @@ const CHANGES_MAXIMUM: usize = 50;
 /// Time after which the diff algorithm settles for an approximate result.
 const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
-/// A change that was made.
+/// An applied change.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ChangeView {
-    /// The version of the configuration that it led to.
+    /// The resulting version of the configuration.
     version: String,
     /// The user and the tool that made the change.
     origin: String,

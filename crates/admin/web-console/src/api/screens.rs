@@ -97,7 +97,7 @@ async fn carry(
     stream: UnixStream,
 ) -> String {
     let made = stream.set_nonblocking(true).and_then(|()| tokio::net::UnixStream::from_std(stream));
-    let Ok(mut stream) = made else { return "The console has failed".to_owned() };
+    let Ok(mut stream) = made else { return "The console had an internal error".to_owned() };
     let mut buffer = vec![0; 16 << 10];
     let mut look = tokio::time::interval(SESSION_INTERVAL);
     loop {
@@ -106,7 +106,7 @@ async fn carry(
                 let Ok(length @ 1..) = read else { return "The VM has closed its console".to_owned() };
                 let message = Message::Binary(Bytes::copy_from_slice(&buffer[..length]));
                 if !matches!(tokio::time::timeout(STALL_TIMEOUT, socket.send(message)).await, Ok(Ok(()))) {
-                    return "This page was too slow".to_owned();
+                    return "The browser could not keep up with the console's output".to_owned();
                 }
             }
             message = socket.recv() => {

@@ -39,13 +39,13 @@ pub(crate) struct Log {
     events: Vec<LogEntry>,
 }
 
-/// An event, and what it belongs to.
+/// An event with its first cause.
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = Happening)]
 pub(crate) struct LogEntry {
     #[serde(flatten)]
     view: PastView,
-    /// The number of its first cause; its own if it has none.
+    /// The number of its first cause, or its own if it has none.
     story: u64,
     operation: Option<String>,
     has_failed: bool,
@@ -71,7 +71,7 @@ pub(crate) struct PastPlan {
     fate: Vec<FateView>,
     /// Whether more than half of the hosts would have been left.
     keeps_majority: bool,
-    /// The last changes before it, without which more would have run.
+    /// The recent changes without which more resources would have run.
     #[serde(rename = "regrets")]
     harmful_changes: Vec<HarmfulChangeView>,
 }
@@ -237,7 +237,7 @@ pub(crate) async fn plan(
             ApiError::new(
                 StatusCode::NOT_FOUND,
                 RefusalCode::NotFound,
-                format!("{host} does not keep that plan any more"),
+                format!("{host} no longer has that plan"),
             )
         };
         let date = date.filter(|date| date.abs_diff(then.at / 1000) <= SAME_PLAN_SECONDS).ok_or_else(gone)?;

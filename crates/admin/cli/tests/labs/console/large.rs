@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use hafen_api::{Event, HostReport, Numbered, Reply, Request, ResourceReport, StatusReport};
@@ -26,7 +27,7 @@ pub(crate) fn listen(folder: &Path) -> PathBuf {
 }
 
 fn serve(stream: &UnixStream, trigger: &Path) -> std::io::Result<()> {
-    let cib = cib();
+    static CIB: LazyLock<String> = LazyLock::new(cib);
     let mut reader = BufReader::new(stream);
     let mut line = String::new();
     while reader.read_line(&mut line)? > 0 {
@@ -36,9 +37,16 @@ fn serve(stream: &UnixStream, trigger: &Path) -> std::io::Result<()> {
             body = *inner;
         }
         let reply = match body {
-            Request::Status => Reply::Status(Box::new(status(changes(trigger) % 2 == 1))),
-            Request::Cib { .. } => Reply::Xml { xml: cib.clone() },
+            Request::Status | Request::BriefStatus => {
+                Reply::Status(Box::new(status(changes(trigger) % 2 == 1)))
+            }
+            Request::ReadRpc { host } => {
+                send(stream, number, Reply::Done { note: None })?;
+                return super::large_load::serve(stream, &host);
+            }
+            Request::Cib { .. } => Reply::Xml { xml: CIB.clone() },
             Request::FenceHistory { .. } => Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None },
+            Request::Events { follow: false, .. } => Reply::Done { note: None },
             Request::Events { .. } => return follow(stream, number, trigger),
             _ => Reply::Host { name: "host1".to_owned(), id: 1, cluster: "roadstead".to_owned() },
         };

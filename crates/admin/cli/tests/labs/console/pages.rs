@@ -14,11 +14,11 @@ use crate::fixture::Fixture;
 use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest, hosts, shell, up};
 
 /// Whether the browser tests' dependencies are installed. Skips the test if not.
-fn has_browser() -> bool {
+pub(super) fn has_browser() -> bool {
     hafen_test_support::require_file(ui().join("node_modules"))
 }
 
-fn ui() -> PathBuf {
+pub(super) fn ui() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ui")
 }
 

@@ -39,7 +39,7 @@ fn play(console: &Console, user: &str, cookie: &str, request: &str, body: &Value
     answer
 }
 
-/// Adds the resource `web` with secrets, a viewer and an operator. Returns the version that added the resource.
+/// Adds the resource `web` and a disabled alert target, both with secrets, a viewer and an operator. Returns the version that added the resource.
 fn configure(lab: &Lab) -> String {
     let definition = hafen_vm_config::pack(
         "<domain type='qemu'><name>web</name><memory>65536</memory><devices><graphics type='vnc' passwd='rowan'/>\
@@ -52,6 +52,8 @@ fn configure(lab: &Lab) -> String {
         ),
     );
     let version = lab.client("host1", std::time::Duration::from_secs(30)).unwrap().status().unwrap().version;
+    let target = "attributes password-url=https://chat.invalid/rowan password-header-1=X-Key:rowan";
+    hafen(lab, &format!("crm configure alert chat /bin/true {target} meta hafen-type=webhook enabled=false"));
     hafen(lab, "user add ops2 --role viewer");
     hafen(lab, "user add ops3 --role operator --vm web");
     settled(lab);
@@ -89,6 +91,8 @@ fn every_route_needs_its_declared_right_and_shows_no_secret() {
         let mut body = json!({
             "proposals": [{ "change": "restart", "resource": "web" }], "resources": ["web"], "typed": "host1", "text": "",
             "wish": { "change": "resize", "vm": "web", "cpus": 2 }, "mend": { "fix": "push-files" },
+            "alert": { "do": "remove", "name": "chat" }, "access": { "do": "enforce", "enabled": false },
+            "token": { "name": "mine", "role": "administrator", "expires": "never" },
         });
         let preview = console.ask(&session, "POST /api/v1/proposals/consider", &body.to_string());
         body["seen"] = serde_json::from_str::<Value>(&preview.body).unwrap()["seen"].take();
@@ -111,6 +115,8 @@ fn every_route_needs_its_declared_right_and_shows_no_secret() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+    let details = console.ask(&session(&console, "ops2"), "GET /api/v1/hosts/host2/details", "");
+    assert!(details.body.contains(r#""unavailable":null"#), "a viewer reads from another host: {details:?}");
     assert!(hafen(&lab, "config history").contains("ops3: console"), "the operator has restarted it");
     a_vm_console_closes_when_its_user_loses_the_right(&lab, screen);
 }

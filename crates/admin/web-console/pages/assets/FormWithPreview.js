@@ -1,0 +1,1 @@
+import{Cr as e,Nr as t,Wr as n,Xr as r,jr as i,oi as a,qr as o}from"./frame.js";var s=t(`<div class="columns svelte-1hcj7qf"><div class="stack"><!></div> <!></div>`);function c(t,c){var l=s(),u=o(l),d=o(u);e(d,()=>c.children),a(u);var f=r(u,2);e(f,()=>c.preview),a(l),n(()=>u.inert=c.isLocked),i(t,l)}export{c as t};
