@@ -306,7 +306,7 @@ impl Replica {
                 return Err(ChangeRefusal::Diverged(text));
             }
             self.configuration = next;
-            self.drop_abandoned_claims();
+            self.drop_abandoned_claims(None);
         }
         if let Some(change) = &change.hosts {
             self.change_hosts(change);

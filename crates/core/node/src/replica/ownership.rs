@@ -285,7 +285,10 @@ impl Replica {
     }
 
     /// Drops the claims for resources that are neither configured nor in a history. The cluster no longer manages them.
-    pub(crate) fn drop_abandoned_claims(&mut self) {
+    /// Their UUIDs go too: no plan probes such a name again, so it would block its VM under a new name for ever.
+    ///
+    /// `forgotten` names the resource whose history was just deleted. `None` follows a change of the configuration.
+    pub(crate) fn drop_abandoned_claims(&mut self, forgotten: Option<&str>) {
         let configuration = std::sync::Arc::clone(self.configuration());
         let is_configured = |name: &str| {
             let mut replicas = configuration.properties().replicas.iter();
@@ -298,7 +301,7 @@ impl Replica {
             let is_known = |name: &str| {
                 resources.contains_key(name) || arriving.contains_key(name) || is_configured(name)
             };
-            if !status.claims.raised().all(is_known) {
+            if forgotten.is_none_or(|name| !is_known(name)) || !status.claims.raised().all(is_known) {
                 status.claims.retain(is_known);
             }
         };

@@ -62,7 +62,10 @@ pub(super) fn a_renamed_vm_stays_the_same(fixture: &Fixture) {
     run(
         "hafen vm create app --stopped --memory 16 --disk 1M --bridge br0 && hafen crm resource param app set force_stop true",
     );
+    // Both hosts then know its UUID under the old name.
     run("hafen vm start app");
+    let other = if fixture.host_of("host2", "app") == "host1" { "host2" } else { "host1" };
+    run(&format!("hafen vm migrate app {other} --once --wait"));
     let identity = |vm: &str| {
         let command = format!("virsh domuuid {vm} && virsh dumpxml {vm} | grep 'mac address'");
         fixture.run(&fixture.host_of("host2", vm), &command)

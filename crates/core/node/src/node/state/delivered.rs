@@ -324,7 +324,7 @@ impl Node {
             }
             None => {
                 history::forget(record.status, resource);
-                self.replica.change(in_order).drop_abandoned_claims();
+                self.replica.change(in_order).drop_abandoned_claims(Some(resource));
                 self.replica.change(in_order).history_erased(host, resource);
                 if transition_key.is_none() {
                     self.planner.begin_refresh(host, resource);
