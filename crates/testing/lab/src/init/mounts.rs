@@ -24,6 +24,17 @@ const RUN_FOLDERS: [&str; 4] = ["/run/corosync", "/run/corosync-qdevice", "/run/
 /// Directories in the overlays that are emptied at the first boot, whatever the machine has in them.
 const EMPTY_FOLDERS: [&str; 5] =
     ["/etc/corosync", "/etc/hafen", "/etc/xen", "/var/lib/corosync", "/var/lib/hafen"];
+/// Like [`EMPTY_FOLDERS`], but only if they exist. A host would otherwise start the machine's own VMs on their real disks, run its
+/// hooks, and bring up its pools and networks.
+const MACHINE_FOLDERS: [&str; 7] = [
+    "/etc/libvirt/hooks",
+    "/etc/libvirt/libxl",
+    "/etc/libvirt/lxc",
+    "/etc/libvirt/qemu",
+    "/etc/libvirt/secrets",
+    "/etc/libvirt/storage",
+    "/etc/network/interfaces.d",
+];
 /// Mount point of the whole disk in a host with its own network.
 pub(super) const DISK: &str = "/run/disk";
 /// State directory of OCF agents. On a real host it is created at boot (tmpfiles.d of resource-agents).
@@ -93,7 +104,8 @@ fn lay_over(image: &Path, unpacked: Option<&OwnedFd>) -> Result<(), LabError> {
             .map_err(LabError::errno("lay the host's disk over", folder))?;
     }
     if is_first {
-        for folder in EMPTY_FOLDERS.map(Path::new) {
+        let present = MACHINE_FOLDERS.map(Path::new).into_iter().filter(|folder| exists_in_place(folder));
+        for folder in EMPTY_FOLDERS.map(Path::new).into_iter().chain(present) {
             if folder.exists() {
                 fs::remove_dir_all(folder).map_err(LabError::system("empty", folder))?;
             }
@@ -103,6 +115,12 @@ fn lay_over(image: &Path, unpacked: Option<&OwnedFd>) -> Result<(), LabError> {
         fs::write(&installed, "").map_err(LabError::system("write", &installed))?;
     }
     Ok(())
+}
+
+/// Whether a folder exists, and no link leads to its parent. Such a link could lead out of the overlays, to the machine's files.
+fn exists_in_place(folder: &Path) -> bool {
+    let is_real = |parent: &Path| fs::canonicalize(parent).is_ok_and(|real| real.as_path() == parent);
+    folder.is_dir() && folder.parent().is_some_and(is_real)
 }
 
 fn open_folder(path: &Path) -> Result<OwnedFd, LabError> {
@@ -133,4 +151,19 @@ fn prepare_proc() -> Result<(), LabError> {
         eprintln!("{}: /sys stays the machine's: {error}", Path::new("/sys").display());
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_behind_a_link_is_not_emptied() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let root = fs::canonicalize(folder.path()).expect("its real path");
+        fs::create_dir_all(root.join("real/qemu")).expect("created");
+        std::os::unix::fs::symlink("real", root.join("link")).expect("linked");
+        let found = ["real/qemu", "link/qemu", "real/none"].map(|path| exists_in_place(&root.join(path)));
+        assert_eq!(found, [true, false, false]);
+    }
 }
