@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use hafen_rpc::{Caller, Request, Response, Welcome};
 use hafen_system::{Code, HostError};
+use rustix::net::sockopt;
 use rustls::pki_types::{CertificateDer, ServerName};
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -50,6 +51,10 @@ const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Lifetime of the cached host addresses.
 const ADDRESSES_AGE: Duration = Duration::from_secs(5);
+/// TCP keepalive ends an idle connection two minutes after the last sign of the other host.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(60);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
+const KEEPALIVE_PROBES: u32 = 6;
 
 /// A stream that another host has opened, with that host's node ID.
 pub type AcceptedStream = (u32, TlsStream<TcpStream>);
@@ -226,9 +231,18 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
+/// A host that loses power closes no connection. Without keepalive, its idle sessions would keep their slots and helpers for ever.
+fn set_options(socket: &TcpStream) -> io::Result<()> {
+    sockopt::set_tcp_keepidle(socket, KEEPALIVE_IDLE)?;
+    sockopt::set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?;
+    sockopt::set_tcp_keepcnt(socket, KEEPALIVE_PROBES)?;
+    sockopt::set_socket_keepalive(socket, true)?;
+    socket.set_nodelay(true)
+}
+
 async fn serve(socket: TcpStream, slot: ConnectionSlot, shared: Arc<Shared>) -> io::Result<()> {
     let hello_deadline = Instant::now() + shared.hello_timeout;
-    socket.set_nodelay(true)?;
+    set_options(&socket)?;
     let acceptor = TlsAcceptor::from(shared.identity.server());
     let mut stream = timeout_at(hello_deadline, acceptor.accept(socket)).await??;
     let connection = stream.get_ref().1;
@@ -405,9 +419,23 @@ impl StreamConnector {
         async move {
             let name = ServerName::try_from(pki::host_dns_name(id)).map_err(io::Error::other)?;
             let socket = timeout(HANDSHAKE_TIMEOUT, TcpStream::connect(address)).await??;
-            socket.set_nodelay(true)?;
+            set_options(&socket)?;
             let stream = timeout(HANDSHAKE_TIMEOUT, connector.connect(name, socket)).await??;
             Ok(TlsStream::Client(stream))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_idle_connection_is_probed() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
+        let socket = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
+        set_options(&socket).expect("set");
+        assert_eq!(sockopt::socket_keepalive(&socket), Ok(true));
+        assert_eq!(sockopt::tcp_keepidle(&socket), Ok(KEEPALIVE_IDLE));
     }
 }
