@@ -62,25 +62,6 @@ export function reboot(host: string): void {
   actions.open(evacuation(host, true));
 }
 
-export function retryFencing(host: string, onaccepted: () => void): void {
-  const lines = [
-    `Asks the fence devices to cut the power of ${host} now, without waiting for the next automatic attempt.`,
-    `If that works, the VMs of ${host} restart on other hosts. If ${host} has come back, nothing is done.`,
-  ];
-  actions.open({
-    kind: 'custom',
-    title: `Retry fencing of ${host}`,
-    verb: 'Retry fencing',
-    isDangerous: true,
-    preview: () => Promise.resolve(lines),
-    run: async () => {
-      await hostApi.retryFencing(host);
-      return { message: `The fencing of ${host} was requested. Its result appears under Evidence.` };
-    },
-    onaccepted,
-  });
-}
-
 export function startUpdate(options: UpdateOptions): void {
   let seen = '';
   async function preview(): Promise<string[]> {

@@ -15,7 +15,7 @@ export const KEYS: readonly [string, string][] = [
   ['E', 'Edit it'],
   ['Space', 'Select it. With Shift, select a range'],
   ['Shift F10', 'Open its menu'],
-  ['Ctrl Enter', 'Run the action of a dialog, or apply the batch'],
+  ['Ctrl Enter', 'Run the action of a dialog unless it is dangerous, or apply the batch'],
   ['!', 'Go to the next problem'],
   ['A', 'Review the batch'],
   ['T', 'Show or hide the tasks'],

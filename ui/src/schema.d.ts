@@ -620,23 +620,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/api/v1/hosts/{host}/retry-fencing": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /** Repeats the failed fencing of a lost host at once. It is refused if the cluster no longer needs that fencing. */
-        post: operations["retry_fencing"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/api/v1/hosts/{host}/transfers": {
         parameters: {
             query?: never;
@@ -2210,8 +2193,6 @@ export interface components {
         Evidence: {
             /** @description The confirmation that the cluster waits for: `confirm-off`, or `proceed-without` where it has to go on without the host's vote. */
             asks?: string | null;
-            /** @description Whether the cluster has failed to fence the lost host, and may try again now. */
-            can_retry: boolean;
             /** @description The fence devices that can fence the host. */
             devices: string[];
             /** @description The number of failed fencings on record since the last one that succeeded. */
@@ -2221,6 +2202,8 @@ export interface components {
             /** @description The last fencings, the newest first. */
             fencings: components["schemas"]["FencingView"][];
             host: string;
+            /** @description Whether the cluster has failed to fence the lost host, and keeps trying. */
+            is_retrying: boolean;
             links: components["schemas"]["LinkView"][];
             /** @description The host's physical location, from its attribute `location`. */
             location?: string | null;
@@ -4880,35 +4863,6 @@ export interface operations {
                 };
             };
             404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["Refused"];
-                };
-            };
-        };
-    };
-    retry_fencing: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                host: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["Said"];
-                };
-            };
-            409: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -73,7 +73,7 @@ test('a lost host is seen at once, and what it ran starts elsewhere', async () =
   await page.goto(`${url}/tasks/fence/${lost}`);
   await page.getByRole('heading', { name: `Is ${lost} off?` }).waitFor();
   await page.getByText(`${lost} has been fenced`).waitFor();
-  assert.equal(await page.getByRole('button', { name: 'Retry fencing…' }).count(), 0);
+  assert.equal(await page.getByText('Hafen retries the fencing').count(), 0);
   const button = page.getByRole('button', { name: `${lost} is off` });
   await page.getByLabel("Type the host's name").fill(lost);
   assert.ok(await button.isDisabled(), 'a name alone is not enough');
@@ -89,7 +89,7 @@ test('a phone has everything, in the dark', async () => {
   });
   await logIn(phone);
   await isUsable(phone);
-  await phone.getByRole('button', { name: 'What can be done with vm1' }).tap();
+  await phone.getByRole('button', { name: 'Actions for vm1' }).tap();
   await phone.getByRole('menuitem', { name: 'Migrate…' }).tap();
   await dialog(phone).locator('input[type=radio]:enabled').first().waitFor();
   await isUsable(phone);

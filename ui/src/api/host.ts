@@ -9,7 +9,7 @@ export const hostApi = {
   protection: () => request<Schemas['Protection']>('GET', '/api/v1/protection'),
   details: (host: string) => request<Schemas['HostDetails']>('GET', ofHost(host, '/details')),
   transfers: (host: string) => request<Schemas['HostTransfer'][]>('GET', ofHost(host, '/transfers')),
-  retryFencing: (host: string) => request<{ text: string }>('POST', ofHost(host, '/retry-fencing'), {}),
+
   considerEvacuation: (host: string, reboot: boolean) =>
     request<Schemas['EvacuationPreview']>('POST', ofHost(host, '/evacuation/consider'), { reboot }),
   applyEvacuation: (host: string, reboot: boolean, seen: string) =>

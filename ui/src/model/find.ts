@@ -148,8 +148,9 @@ export function find(view: View, text: string): Found[] {
       label: `${name}: ${item.label}`,
       hint: item.href ? 'Page' : 'Action',
     }));
-    // An item whose label has the words comes before one that has them as keywords.
-    const isLiteral = (one: Found) => Number(matches({ ...one, keywords: '' }, words));
+    // An item whose label has the words comes before one that has them as keywords. Not for a host, whose
+    // "maintenance" in other products is Evacuate.
+    const isLiteral = (one: Found) => Number(kind !== 'host' && matches({ ...one, keywords: '' }, words));
     found.push(
       ...commands.filter((one) => matches(one, words)).sort((one, other) => isLiteral(other) - isLiteral(one)),
     );

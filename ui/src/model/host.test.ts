@@ -28,6 +28,7 @@ const viewOf = (state: string, machines: Record<string, Machine>) =>
     hosts: { host1: { state: 'online' }, host2: { state, up_seconds: 600 } },
     machines,
     resources: {},
+    problems: [],
   }) as unknown as View;
 const task = (kind: string, state: string, more: Partial<TaskView> = {}) =>
   ({ id: 'a', kind, state, is_ended: ['succeeded', 'failed', 'cancelled'].includes(state), ...more }) as TaskView;
@@ -77,6 +78,8 @@ test('a host is safe to switch off only after its drain task, while it is empty 
   expect(evacuationVerdict(empty, 'host2', done, true)?.text).toBe('host2 is empty and safe to switch off.');
   for (const isSpare of [false, null])
     expect(evacuationVerdict(empty, 'host2', done, isSpare)?.text).not.toContain('safe');
+  const problems = [{ cause: 'host2 runs VMs that the cluster does not protect: stray' }] as View['problems'];
+  expect(evacuationVerdict({ ...empty, problems }, 'host2', done, true)?.text).toContain('Leave host2 on');
   for (const other of [task('drain', 'running'), task('drain', 'failed'), task('reboot-host', 'succeeded')])
     expect(evacuationVerdict(empty, 'host2', other, true)).toBeNull();
   for (const view of [viewOf('online', {}), viewOf('unclean', {}), viewOf('standby', { web: vm('host2') })])

@@ -89,6 +89,9 @@ export function evacuationVerdict(
   const all = [...Object.values(view.machines), ...Object.values(view.resources)];
   const isEmpty = view.hosts[host]?.state === 'standby' && !all.some((one) => one.hosts.includes(host));
   if (task.kind !== 'drain' || task.state !== 'succeeded' || !isEmpty || !view.about.quorate) return null;
+  // Only this warning of the daemon, which has no type, names the VMs outside of the cluster.
+  if (view.problems.some(({ cause }) => cause.startsWith(`${host} runs VMs that the cluster does not protect`)))
+    return { tone: 'warning', text: `${host} still runs VMs that the cluster does not manage. Leave ${host} on.` };
   if (isSpare) return { tone: 'good', text: `${host} is empty and safe to switch off.` };
   if (isSpare === false)
     return {

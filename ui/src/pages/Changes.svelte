@@ -23,8 +23,8 @@
     desk.withdraw(...proposals.filter((_, at) => conflict.proposals.includes(at)));
   }
 
-  function onKey({ ctrlKey, key }: KeyboardEvent): void {
-    if (ctrlKey && key === 'Enter' && !desk.dialog && !actions.current) void desk.applyBatch();
+  function onKey({ ctrlKey, key, repeat }: KeyboardEvent): void {
+    if (ctrlKey && key === 'Enter' && !repeat && !desk.dialog && !actions.current) void desk.applyBatch();
   }
 </script>
 

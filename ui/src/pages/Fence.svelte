@@ -6,7 +6,6 @@
   import { asked, messageOf } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { retryFencing } from '../hostActions';
   import { ApiError } from '../http';
   import { clock } from '../model/format';
   import { evidenceKey, fenceWarning, lostHosts } from '../model/host';
@@ -152,12 +151,8 @@
         {#if found?.asks}<span>
             The cluster cannot prove that {name} is off, and waits for a fencing or for your confirmation.
           </span>{/if}
+        {#if found?.is_retrying}<span>Hafen retries the fencing every 15 seconds.</span>{/if}
         {#if member?.location}<span>Location: {member.location}</span>{/if}
-      {/snippet}
-      {#snippet actions()}
-        {#if found?.can_retry}<button onclick={() => retryFencing(name, () => (round += 1))}>
-            Retry fencing…
-          </button>{/if}
       {/snippet}
       {#if isGone && isFenced}
         <p class="notice tone-good" role="status">{name} has been fenced. The cluster needs no confirmation.</p>

@@ -100,6 +100,11 @@
     }
   }
 
+  /** A held key would confirm a preview as soon as it appears. A dangerous action needs its button. */
+  function onKey({ ctrlKey, key, repeat }: KeyboardEvent): void {
+    if (ctrlKey && key === 'Enter' && !repeat && !form.isDangerous) void confirm();
+  }
+
   function addToBatch(): void {
     desk.proposeSince(since, ...proposals);
     actions.close();
@@ -107,7 +112,7 @@
   }
 </script>
 
-<svelte:window onkeydown={({ ctrlKey, key }) => ctrlKey && key === 'Enter' && confirm()} />
+<svelte:window onkeydown={onKey} />
 
 <Modal label={title} class="action" onclose={() => actions.close()}>
   <h2>{title}</h2>

@@ -8,9 +8,10 @@
   type Props = {
     details: VmDetails;
     guest: Schemas['GuestFacts'] | null | undefined;
+    isAskingGuest: boolean;
     sizes: Asked<Record<string, number>>;
   };
-  let { details, guest, sizes }: Props = $props();
+  let { details, guest, isAskingGuest, sizes }: Props = $props();
   const MEDIA: Record<string, string> = { cd: 'CD', 'read-only': 'Read-only', shared: 'Shared' };
   const SOURCES: Record<string, string> = { lease: 'DHCP lease', arp: 'ARP' };
   const { cards, media } = $derived(details.devices);
@@ -60,7 +61,7 @@
             <td>
               {#each addresses.filter(({ mac }) => mac && mac === card.mac) as { address, source }, at (at)}
                 <div><code>{address}</code> <small>{SOURCES[source]}</small></div>
-              {:else}Unknown{/each}
+              {:else}{isAskingGuest ? 'Loading…' : 'Unknown'}{/each}
             </td>
           </tr>
         {/each}

@@ -21,6 +21,7 @@
   const details = $derived(loaded.details);
   const guest = $derived(loaded.guest.value);
   const isActive = $derived(situation === 'running' && ['running', 'paused', 'migrating'].includes(vm.state));
+  const isAskingGuest = $derived(isActive && loaded.guest.isWaiting && !guest);
   const [mib, cpus] = $derived([details?.memory_mib ?? vm.memory_mib, details?.cpus ?? vm.cpus]);
   const most = $derived(details?.max_memory_mib ?? 0);
   const cannotRun = $derived(situation === 'down' && !vm.next_host && !view.about.waiting_for);
@@ -50,7 +51,7 @@
         {/if}
         <dl class="facts">
           <dt>Guest OS</dt>
-          <dd>{isActive && loaded.guest.isWaiting && !guest ? 'Loading…' : osText(guest)}</dd>
+          <dd>{isAskingGuest ? 'Loading…' : osText(guest)}</dd>
           <dt>vCPUs</dt>
           <dd>
             {cpus == null ? 'Unknown' : `${cpus} ${cpus === 1 ? 'vCPU' : 'vCPUs'}`}
@@ -76,7 +77,7 @@
       {#if !details}<Waiting on={loaded.request} what="devices" />{/if}
     </Card>
     {#if details && (details.has_definition || details.hypervisor === 'qemu')}
-      <Devices {details} {guest} sizes={loaded.sizes} />
+      <Devices {details} {guest} {isAskingGuest} sizes={loaded.sizes} />
     {/if}
   </div>
   {#if details}<div class="labels"><Labels name={configured(name)} {details} /></div>{/if}

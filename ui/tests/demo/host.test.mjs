@@ -36,16 +36,15 @@ test("a host's page shows its hardware, its health, and the failover of each VM"
   await isUsable(page);
 });
 
-test('nothing begins without its preview, and a healthy host is not fenced by a retry', async () => {
+test('nothing begins without its preview', async () => {
   const refused = [
     await post('hosts/host2/evacuation/apply', { reboot: true }),
     await post('shutdown', { typed: 'demo' }),
     await post('shutdown', { typed: 'other', seen: (await get('v1/shutdown')).seen }),
-    await post('hosts/host2/retry-fencing', {}),
   ];
   assert.deepEqual(
     refused.map((reply) => reply.status()),
-    [409, 409, 422, 409],
+    [409, 409, 422],
   );
 });
 
@@ -111,7 +110,7 @@ test('the page of a lost host has its last contact and a retry, and drops its qu
   context.after(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
   await page.route('**/api/v1/cluster/live*', (route) => route.fulfill(stream()));
   await page.route('**/api/v1/hosts/host3', (route) =>
-    route.fulfill({ json: { ...evidence, links, asks: 'confirm-off', can_retry: true } }),
+    route.fulfill({ json: { ...evidence, links, asks: 'confirm-off', is_retrying: true } }),
   );
   await page.goto(`${url}/tasks/fence/host3`);
   await heading(page, 'Is host3 off?');
@@ -119,7 +118,7 @@ test('the page of a lost host has its last contact and a retry, and drops its qu
     .getByText(/\(2 min.* ago\)/)
     .waitFor();
   await page.getByLabel('I switched it off by its management card').check();
-  await button('Retry fencing…').waitFor();
+  await page.getByText('Hafen retries the fencing').waitFor();
   await shoot(page, 'host-lost');
   shown = view;
   await heading(page, 'host3 is back');

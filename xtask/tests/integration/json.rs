@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The names of the public fields of a source file's structs.
+/// The names of the public fields of a source file's structs, except those that are never serialized.
 fn fields(path: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(path).expect("a source file");
+    let text = text.replace("#[serde(skip)]\n    pub ", "");
     let lines = text.lines().filter_map(|line| line.strip_prefix("    pub "));
     let names = lines.filter_map(|line| line.split_once(": ")).map(|(name, _)| name);
     names.filter(|name| !name.contains([' ', '('])).map(str::to_owned).collect()

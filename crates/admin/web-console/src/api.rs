@@ -147,7 +147,6 @@ fn host_routes() -> Vec<(&'static str, Right, MethodRouter<Arc<Console>>)> {
         ("/api/v1/protection", Viewer, get(protection::protection)),
         ("/api/v1/hosts/{host}/details", Viewer, get(host_details::show)),
         ("/api/v1/hosts/{host}/transfers", Viewer, get(host_details::transfers)),
-        ("/api/v1/hosts/{host}/retry-fencing", Administrator, post(hosts::retry_fencing)),
         (
             "/api/v1/hosts/{host}/evacuation/consider",
             Administrator,

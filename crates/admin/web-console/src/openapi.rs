@@ -38,7 +38,6 @@ use crate::api::{
         hosts::confirm_off,
         hosts::fence,
         hosts::forget_fencings,
-        hosts::retry_fencing,
         crate::api::protection::protection,
         crate::api::host_details::show,
         crate::api::host_details::versions,

@@ -210,6 +210,16 @@ fn preview_update(cluster: &mut Cluster, update: &Update) -> Result<UpdatePrevie
     cluster.check_administrator()?;
     let mut schedule = cluster.schedule_maintenance(&update.job())?;
     schedule.warnings.extend(schedule.skipped.iter().map(|(host, why)| format!("{why}. {host} is skipped")));
+    // Permission to stop VMs also covers those outside of the cluster, which the schedule does not name.
+    for host in schedule.hosts.iter().filter(|_| update.if_blocked == IfBlocked::Stop) {
+        let facts = cluster.call(host, &GetMaintenanceFacts { run: String::new() }).unwrap_or_default();
+        if !facts.other_vms.is_empty() {
+            let vms = names(&facts.other_vms);
+            schedule.warnings.push(format!(
+                "{host} runs {vms}, which the cluster does not manage. The update may kill that, and does not restart it"
+            ));
+        }
+    }
     let seen = fingerprint(&(update, &schedule.warnings, &schedule.refusals));
     Ok(UpdatePreview {
         hosts: schedule.hosts,

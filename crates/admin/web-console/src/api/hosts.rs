@@ -42,8 +42,8 @@ pub(crate) struct Evidence {
     devices: Vec<String>,
     /// The number of failed fencings on record since the last one that succeeded.
     failed_fencings: usize,
-    /// Whether the cluster has failed to fence the lost host, and may try again now.
-    can_retry: bool,
+    /// Whether the cluster has failed to fence the lost host, and keeps trying.
+    is_retrying: bool,
 }
 
 /// A link to a host.
@@ -170,7 +170,7 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, ApiError> {
         fate: fates(lost),
         devices: devices.map(|device| device.id().to_owned()).collect(),
         failed_fencings: failed_fencings(&snapshot.fencings, name).count(),
-        can_retry: retried_action(&snapshot.status, &cib, &snapshot.fencings, name).is_some(),
+        is_retrying: is_retrying(&snapshot.status, &cib, &snapshot.fencings, name),
     })
 }
 
@@ -182,16 +182,14 @@ fn failed_fencings<'a>(all: &'a [FenceRecord], host: &'a str) -> impl Iterator<I
         .filter(|record| record.outcome != FenceOutcome::Pending)
 }
 
-/// Returns the action of a failed fencing that the cluster still needs. A host that has come back must not be fenced, nor may a
-/// minority fence, nor a cluster in maintenance mode, whose lost hosts may be healthy.
-fn retried_action(status: &StatusReport, cib: &Cib, fencings: &[FenceRecord], host: &str) -> Option<Fence> {
+/// Whether the cluster repeats a failed fencing by itself. No button does that, because the host may return at any moment.
+fn is_retrying(status: &StatusReport, cib: &Cib, fencings: &[FenceRecord], host: &str) -> bool {
     let is_lost = status.hosts.iter().any(|one| one.name == host && one.state == NodeState::Unclean);
     let is_awaited = asks_for(&status.advice, host) == Some(CONFIRM_OFF);
     let may_fence = status.quorate
         && cib.property_boolean("stonith-enabled")
         && !cib.property_boolean("maintenance-mode");
-    let last = failed_fencings(fencings, host).next().filter(|_| is_lost && is_awaited && may_fence)?;
-    Some(if last.action == Fence::Off.as_str() { Fence::Off } else { Fence::Reboot })
+    is_lost && is_awaited && may_fence && failed_fencings(fencings, host).next().is_some()
 }
 
 /// Converts a forecast for the API, without fence devices. Resources that cannot start anywhere come first.
@@ -289,7 +287,9 @@ pub(crate) async fn confirm_off(
         let record = if asks == Some(PROCEED) {
             cluster.proceed_without(&host)?
         } else {
-            cluster.confirm_off(&host)?
+            let text = "The cluster has not recorded the confirmation. Review the host again";
+            let ignored = || ApiError::new(StatusCode::CONFLICT, RefusalCode::Changed, text);
+            Some(cluster.confirm_off(&host)?.ok_or_else(ignored)?)
         };
         Ok(record
             .map_or_else(|| format!("The cluster goes on without {host}"), |record| fencing_words(&record).1))
@@ -323,30 +323,6 @@ pub(crate) async fn fence(
                 ));
             }
         };
-        Ok(record.map_or_else(|| format!("{host} is being fenced"), |record| fencing_words(&record).1))
-    });
-    Ok(Json(ResultMessage { text: message.await? }))
-}
-
-/// Repeats the failed fencing of a lost host at once. It is refused if the cluster no longer needs that fencing.
-#[utoipa::path(post, path = "/api/v1/hosts/{host}/retry-fencing", params(("host" = String, Path)),
-    responses((status = 200, body = ResultMessage), (status = 409, body = ApiError)))]
-pub(crate) async fn retry_fencing(
-    State(console): State<Arc<Console>>,
-    user: User,
-    Path(host): Path<String>,
-) -> Result<Json<ResultMessage>, ApiError> {
-    let message = console.audited(&user, format!("retry the fencing of {host}"), move |cluster| {
-        let fencings = cluster.running()?.fence_history(None).map_err(Failure::from)?;
-        let cib = cluster.cib(false)?;
-        // The status comes last, so that it is as recent as possible.
-        let how =
-            retried_action(&cluster.check_administrator()?, &cib, &fencings, &host).ok_or_else(|| {
-                let text =
-                    format!("The cluster is not waiting for a failed fencing of {host}. Nothing was changed");
-                ApiError::new(StatusCode::CONFLICT, RefusalCode::Changed, text)
-            })?;
-        let record = cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?;
         Ok(record.map_or_else(|| format!("{host} is being fenced"), |record| fencing_words(&record).1))
     });
     Ok(Json(ResultMessage { text: message.await? }))
@@ -409,13 +385,13 @@ mod tests {
         let (lost, mut cib) = (status(NodeState::Unclean, true), Cib::new());
         let failed = [FenceOutcome::Failed, FenceOutcome::Pending].map(record);
         let fenced = [FenceOutcome::Failed, FenceOutcome::Succeeded].map(record);
-        assert_eq!(retried_action(&lost, &cib, &failed, "host3"), Some(Fence::Off));
-        assert_eq!(retried_action(&lost, &cib, &fenced, "host3"), None);
+        assert!(is_retrying(&lost, &cib, &failed, "host3"));
+        assert!(!is_retrying(&lost, &cib, &fenced, "host3"));
         let unasked = StatusReport { advice: Vec::new(), ..lost.clone() };
         for other in [status(NodeState::Online, true), status(NodeState::Unclean, false), unasked] {
-            assert_eq!(retried_action(&other, &cib, &failed, "host3"), None, "{other:?}");
+            assert!(!is_retrying(&other, &cib, &failed, "host3"), "{other:?}");
         }
         cib.set_property("maintenance-mode", "true");
-        assert_eq!(retried_action(&lost, &cib, &failed, "host3"), None);
+        assert!(!is_retrying(&lost, &cib, &failed, "host3"));
     }
 }

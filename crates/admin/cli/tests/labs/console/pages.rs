@@ -95,7 +95,7 @@ fn groups_clones_and_maintenance() {
 }
 
 #[test]
-fn the_book_in_forms() {
+fn full_the_book_in_forms() {
     with_hosts(3, "tests/configuration.test.mjs");
 }
 
