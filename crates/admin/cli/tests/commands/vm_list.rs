@@ -47,14 +47,16 @@ fn replies() -> [Reply; 2] {
 fn full_figures_of_listing_a_thousand_vms() {
     let folder = tempfile::tempdir().expect("a folder");
     let socket = folder.path().join("daemon.sock");
-    let (listener, [cib, status]) = (UnixListener::bind(&socket).expect("bound"), replies());
+    let listener = UnixListener::bind(&socket).expect("bound");
+    // Encoded once, because the test's build is slow at it, and that is not the client's share.
+    let [cib, status] = replies().map(|reply| serde_json::to_string(&reply).expect("JSON"));
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
             for line in BufReader::new(&stream).lines().map_while(Result::ok) {
                 let Numbered { number, body } =
                     serde_json::from_str::<Numbered<Request>>(&line).expect("a request");
                 let body = if matches!(body, Request::Cib { .. }) { &cib } else { &status };
-                let reply = serde_json::to_string(&Numbered { number, body }).expect("JSON") + "\n";
+                let reply = format!("{{\"number\":{number},\"body\":{body}}}\n");
                 (&stream).write_all(reply.as_bytes()).expect("sent");
             }
         }
