@@ -48,7 +48,7 @@ test('previews name dropped constraints and new risks, and no risk for what is s
   await previews('move shop to host2', 'drops the existing constraint cli-prefer-shop');
   await previews('stop shop', 'Still protected against the failure of one host');
   await previews('set standby host2', /If host1 fails afterwards, .*files cannot restart/);
-  await previews('maintenance host1', /reduces protection|cannot restart/);
+  await previews('pause host1', /reduces protection|cannot restart/);
 });
 
 test('an instance shows the rules and events of its clone, and cannot be stopped alone', async () => {
