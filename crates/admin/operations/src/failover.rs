@@ -1,4 +1,4 @@
-//! What happens to each VM if its host fails.
+//! The forecast for each VM if its host fails.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What only the hosts know about a VM: its guest's addresses and operating system, the sizes of its disks, and its serial log.
+//! Reads facts about a VM from its host: its guest's addresses and operating system, the sizes of its disks, and its serial log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -10,7 +10,7 @@ use anyhow::Context;
 use crate::LabError;
 
 const CACHE: &str = "/var/cache/hafen";
-/// Where Debian has the programs for root. The `PATH` of a user lacks it.
+/// Debian's folder of programs for root. The `PATH` of a user lacks it.
 const SYSTEM_PROGRAMS: &str = "/usr/sbin";
 
 macro_rules! guest_files {
@@ -39,7 +39,7 @@ const FOR_VMS: [(&str, &str); 1] = [("qemu-system-x86_64", "qemu-system-x86")];
 const FOR_BUILD: [(&str, &str); 4] =
     [("busybox", "busybox-static"), ("cpio", "cpio"), ("gzip", "gzip"), ("xz", "xz-utils")];
 
-/// What a demo is going to do.
+/// The features that a demo needs.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Needs {
     pub(super) vms: bool,
@@ -100,7 +100,7 @@ fn check_with(needs: Needs, find: fn(&str) -> Option<PathBuf>) -> Result<(), Lab
 }
 
 /// Checks the prerequisites of the interactive demo. Returns the folders of the guest and of libvirt, unless there is no guest.
-/// What the given folder lacks of them comes from the cache.
+/// Files that the given folder lacks come from the cache.
 pub(super) fn for_cluster(given: Option<PathBuf>) -> anyhow::Result<Option<(PathBuf, PathBuf)>> {
     if let Some(folder) = given.as_ref().filter(|folder| !folder.join("kernel").exists()) {
         return Err(crate::guests::no_guest(folder).into());
