@@ -370,7 +370,7 @@ fn crm_mon_escapes_control_characters_in_attributes() {
 }
 
 #[test]
-fn ten_times_the_crm_text_costs_about_ten_times_the_work() {
+fn full_ten_times_the_crm_text_costs_about_ten_times_the_work() {
     if !hafen_test_support::require_file("/usr/bin/valgrind") {
         return;
     }

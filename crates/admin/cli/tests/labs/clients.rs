@@ -112,7 +112,7 @@ fn client(name: &str) {
 }
 
 #[test]
-fn crmsh_finds_a_pacemaker() {
+fn full_crmsh_finds_a_pacemaker() {
     client("crmsh");
 }
 

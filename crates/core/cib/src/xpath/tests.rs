@@ -96,13 +96,18 @@ fn a_value_is_no_selection() {
 }
 
 #[test]
-fn deep_and_endless_expressions_end() {
+fn full_an_endless_expression_ends() {
     let document = Document::parse(CIB).expect("a CIB");
-    let deep = format!("{}1{}", "(".repeat(5000), ")".repeat(5000));
-    assert_eq!(XPath::parse(&deep).expect_err("deep").kind, XPathErrorKind::Depth);
     let nested = format!("//*{}", "[//*".repeat(30)) + &"]".repeat(30);
     let error = XPath::parse(&nested).expect("an expression").select(&document);
     assert_eq!(error.expect_err("endless").kind, XPathErrorKind::TooExpensive);
+}
+
+#[test]
+fn deep_and_long_expressions_end() {
+    let document = Document::parse(CIB).expect("a CIB");
+    let deep = format!("{}1{}", "(".repeat(5000), ")".repeat(5000));
+    assert_eq!(XPath::parse(&deep).expect_err("deep").kind, XPathErrorKind::Depth);
     let long = vec!["//*"; 2000].join("");
     assert!(XPath::parse(&long).expect("an expression").select(&document).is_ok());
     let minus = format!("{}1", "-".repeat(100_001));

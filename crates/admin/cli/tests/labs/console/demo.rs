@@ -19,6 +19,9 @@ use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest};
 /// The only browser test that may cut a host's power.
 const LAST: &str = "incident.test.mjs";
 
+/// The browser tests that only `./dev full` runs.
+const LONG: [&str; 4] = ["admin.test.mjs", "host.test.mjs", "setup.test.mjs", "tour.test.mjs"];
+
 /// The process of `hafen demo`, which is ended on drop.
 struct Process(Child);
 
@@ -196,6 +199,7 @@ fn from_its_start_to_ctrl_c() {
     let mut files: Vec<_> =
         fs::read_dir(ui().join("tests/demo")).expect("read").flatten().map(|entry| entry.path()).collect();
     files.retain(|file| file.to_string_lossy().ends_with(".test.mjs"));
+    files.retain(|file| !LONG.iter().any(|long| file.ends_with(long)));
     files.sort_by_key(|file| (file.ends_with(LAST), file.clone()));
     assert!(files.last().is_some_and(|file| file.ends_with(LAST)), "{files:?}");
     // One start of the demo serves all files, so a failure does not hide the others.
@@ -203,6 +207,14 @@ fn from_its_start_to_ctrl_c() {
     demo.the_tour_controls_the_lab();
     demo.ends_without_a_trace();
     assert!(files.is_empty(), "failed: {files:?}");
+}
+
+#[test]
+fn full_the_pages_for_hosts_and_administration() {
+    let Some(demo) = Demo::start() else { return };
+    let failed: Vec<_> =
+        LONG.iter().filter(|file| !demo.browse(&Path::new("tests/demo").join(file))).collect();
+    assert!(failed.is_empty(), "failed: {failed:?}");
 }
 
 #[test]

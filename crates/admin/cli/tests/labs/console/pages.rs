@@ -60,7 +60,7 @@ fn pages_in_a_browser() {
 }
 
 #[test]
-fn a_large_cluster_is_small_to_send_and_to_draw() {
+fn full_a_large_cluster_is_small_to_send_and_to_draw() {
     with_a_large_cluster("tests/large.test.mjs");
 }
 

@@ -187,7 +187,7 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
 }
 
 #[test]
-fn containers_run_on_a_remote_node_and_without_a_primitive() {
+fn full_containers_run_on_a_remote_node_and_without_a_primitive() {
     if !can_hold_a_lab() || !has_podman() {
         return;
     }

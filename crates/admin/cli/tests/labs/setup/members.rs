@@ -315,7 +315,7 @@ fn an_init_that_was_killed_is_completed() {
 }
 
 #[test]
-fn a_join_that_was_killed_is_completed_in_what_runs() {
+fn full_a_join_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
