@@ -27,7 +27,7 @@ use hafen_lab::{Lab, Lease};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, shell, up};
+use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, hosts, program, shell, up};
 use http::{HttpResponse, ask};
 
 const PASSWORD: &str = "open sesame";
@@ -53,7 +53,7 @@ impl Console {
             ["demo", "ops1", "ops2", "ops3"].map(|user| format!("{user} {PASSWORD}\n")).concat(),
         )
         .expect("written");
-        let mut command = Command::new(EXECUTABLE);
+        let mut command = Command::new(program());
         command.args(["console", "--listen", "127.0.0.1:0", "--accounts"]).arg(accounts);
         finds(&mut command);
         Self::spawn(&mut command)

@@ -47,14 +47,18 @@ impl LabFolder {
     }
 }
 
-/// Starts a lab. `HAFEN_PROGRAM` selects another executable than the test build, such as a release build.
+/// The executable of labs and consoles. `HAFEN_PROGRAM` selects another one than the test build, such as a release build.
+pub(crate) fn program() -> String {
+    std::env::var("HAFEN_PROGRAM").unwrap_or_else(|_| EXECUTABLE.to_owned())
+}
+
+/// Starts a lab.
 pub(crate) fn up(place: &LabFolder, spec: LabSpec) -> (Lab, Lease) {
     // Probe KVM with one trial boot for all labs. They copy the result along with the guest folder.
     if let Some(guest) = spec.guest_dir.as_ref().filter(|_| spec.vms > 0) {
         hafen_resource_agents::accel::kvm_works("qemu-system-x86_64", Some(&guest.join("kernel")), guest);
     }
-    let program = std::env::var("HAFEN_PROGRAM").unwrap_or_else(|_| EXECUTABLE.to_owned());
-    hafen_lab::up_leased(&place.layout(), spec, Path::new(&program)).expect("the lab comes up")
+    hafen_lab::up_leased(&place.layout(), spec, Path::new(&program())).expect("the lab comes up")
 }
 
 pub(crate) fn hosts(count: u32) -> LabSpec {
