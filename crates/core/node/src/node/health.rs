@@ -62,8 +62,8 @@ pub(crate) struct Health {
     decision: Decision,
     /// The directives for which the last plan was made or requested, sorted.
     planned: Vec<Directive>,
-    /// Whether the plan in the making is a trial without the bans of unfit hosts.
-    ignores_bans: bool,
+    /// Whether the plan in the making is a trial without the corrections that restrict running resources.
+    is_baseline: bool,
     /// Whether a sample or a report has arrived since `decision` was made.
     is_outdated: bool,
     trials: TrialResults,

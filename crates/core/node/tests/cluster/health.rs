@@ -1,6 +1,7 @@
 //! Hosts that lose storage or a bridge: the cluster acts only where another host is better off.
 
 mod bridges;
+mod drains;
 mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,22 +1,23 @@
 //! Carries out the decisions of the health policy.
 //!
 //! Trial plans may be seconds old. So the decision is made afresh before a fencing, and each plan is checked for stops that only
-//! a preference or a ban has caused.
+//! a preference, a ban or a frozen VM has caused.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hafen_cib::Cib;
-use hafen_health::{Decision, Directive, Response, StorageState};
+use hafen_health::{Decision, Directive, Response, STORAGE_LOSS_TIMEOUT, StorageState, Timings};
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::{FenceStart, Message};
-use hafen_scheduler::Plan;
 use hafen_scheduler::corrections::{Correction, CorrectionEffect};
+use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::situation::open_failure;
 use super::trials::{NodeTrials, TrialResults, correction, outcome};
-use crate::events;
 use crate::node::Node;
 use crate::status_xml::Absences;
+use crate::{events, history};
 
 /// A plan with its input.
 type Planned = (Cib, Absences, Plan);
@@ -70,23 +71,45 @@ impl Node {
         }
     }
 
-    /// Whether the directives differ from those of the last plan. Preferences change as VMs move, so they abort a running plan
-    /// only if another VM is to leave its host. The next plan follows in any case.
+    /// Whether the directives differ from those of the last plan. A running plan is aborted only for a difference that cannot
+    /// wait, because a new plan between the migrations of ordered VMs would restart them. The next plan follows in any case.
     fn needs_plan_for_health(&self) -> bool {
-        let (planned, decision) = (&self.health.planned, &self.health.decision);
-        let is_rule = |one: &&Directive| !matches!(one, Directive::Avoid { .. });
-        let leaves = |one: &Directive| match one {
+        let (planned, present) = (&self.health.planned, &self.health.decision.directives);
+        let Some(driver) = self.planner.driver() else { return planned != present };
+        let mut added = present.iter().filter(|one| planned.binary_search(one).is_err());
+        let mut lifted = planned.iter().filter(|one| present.binary_search(one).is_err());
+        let frees_start = |one: &Directive| match one {
+            Directive::Ban { vm, .. } | Directive::KeepStopped { vm, .. } => {
+                let facts = self.vm_facts(vm);
+                facts.should_run && facts.host.is_none()
+            }
+            Directive::Avoid { .. } | Directive::Freeze { .. } | Directive::Excuse { .. } => false,
+        };
+        planned != present
+            && (self.health.decision.fence.is_some()
+                || added.any(|one| self.outdates(one, driver.plan()))
+                || lifted.any(frees_start))
+    }
+
+    /// Whether a new directive contradicts a plan, or has a VM leave its host.
+    fn outdates(&self, directive: &Directive, plan: &Plan) -> bool {
+        let is_of = |action: &Action, id: &String| matches!(&action.kind, ActionKind::Resource { resource, .. } if resource.id == *id);
+        let mut actions = plan.actions.iter();
+        match directive {
             Directive::Avoid { vm, host, .. } => {
                 let facts = self.vm_facts(vm);
                 facts.target.is_none() && facts.host.as_ref() == Some(host)
             }
-            _ => false,
-        };
-        *planned != decision.directives
-            && (self.planner.driver().is_none()
-                || decision.fence.is_some()
-                || !planned.iter().filter(is_rule).eq(decision.directives.iter().filter(is_rule))
-                || decision.directives.iter().any(|one| planned.binary_search(one).is_err() && leaves(one)))
+            Directive::Ban { vm, host, .. } => actions.any(|action| {
+                let arrives = matches!(action.task(), OperationName::Start | OperationName::MigrateFrom);
+                arrives && is_of(action, vm) && action.node.as_ref().is_some_and(|node| node.uname == *host)
+            }),
+            Directive::Freeze { vm: id, .. }
+            | Directive::KeepStopped { vm: id, .. }
+            | Directive::Excuse { resource: id, .. } => {
+                actions.any(|action| is_of(action, id) || matches!(action.kind, ActionKind::Fence { .. }))
+            }
+        }
     }
 
     /// Clears the failures whose storage has returned. A recurring operation then starts again. After any other the state is
@@ -117,10 +140,31 @@ impl Node {
     /// Returns the corrections for the present directives, and for hosts without a lease.
     pub(crate) fn host_corrections(&self) -> impl Iterator<Item = Correction> {
         let all = self.health.decision.directives.iter().map(correction).chain(self.lease_corrections());
-        all.filter(|one| !self.health.ignores_bans || one.effect != CorrectionEffect::Ban)
+        all.filter(|one| !self.health.is_baseline || !self.restricts_running(one))
     }
 
-    /// Returns the plan from `schedule`, changed so that neither a preference for healthy hosts nor a ban stops a running VM.
+    /// Whether a correction only limits where a running resource goes. The ban of one that has to start anyway holds in any plan.
+    fn restricts_running(&self, correction: &Correction) -> bool {
+        match correction.effect {
+            CorrectionEffect::Avoid | CorrectionEffect::Unmanaged => true,
+            CorrectionEffect::Ban if self.runs_excused(&correction.resource) => true,
+            CorrectionEffect::Ban => self.replica.hosts.values().any(|record| {
+                record.status.resources.get(&correction.resource).is_some_and(history::is_healthy)
+            }),
+            _ => false,
+        }
+    }
+
+    /// Whether a resource runs, and its failures are put down to storage.
+    pub(crate) fn runs_excused(&self, id: &str) -> bool {
+        let mut directives = self.health.decision.directives.iter();
+        directives.any(|one| matches!(one, Directive::Excuse { resource, .. } if resource == id)) && {
+            let facts = self.vm_facts(id);
+            facts.host.is_some() && !facts.has_failed_start
+        }
+    }
+
+    /// Returns the plan from `schedule`, changed so that no preference, ban or frozen VM stops a healthy resource.
     pub(crate) fn plan_without_harm(&mut self, schedule: impl Fn(&Node) -> Planned) -> Planned {
         self.decide_on_health();
         let all = self.health.decision.directives.clone();
@@ -136,41 +180,24 @@ impl Node {
                 planned = plain;
             }
         }
-        let stranded = self.stranded_by_bans(&planned.2, &schedule);
-        if !stranded.is_empty() {
-            self.health.decision.directives.extend(stranded);
-            planned = schedule(self);
+        if !stops(&planned).is_empty() && self.host_corrections().any(|one| self.restricts_running(&one)) {
+            self.health.is_baseline = true;
+            let baseline = schedule(self).2;
+            self.health.is_baseline = false;
+            self.hold_avoidable_stops(&mut planned.2, &baseline, self.storage_patience_ms());
         }
         self.health.planned.clone_from(&all);
         self.health.decision.directives = all;
         planned
     }
 
-    /// Freezes the VMs that a plan stops only because their next hosts are banned. A ban may last just seconds, so they wait for
-    /// its end, unless their host shuts down.
-    fn stranded_by_bans(&mut self, plan: &Plan, schedule: &impl Fn(&Node) -> Planned) -> Vec<Directive> {
-        let bans = self.host_corrections().filter(|one| one.effect == CorrectionEffect::Ban);
-        let mut banned: BTreeMap<String, String> =
-            bans.filter_map(|one| Some((one.resource, one.host?))).collect();
-        if banned.is_empty() {
-            return Vec::new();
-        }
-        let stops = outcome(plan).stops;
-        let leaves = |name: String| {
-            let record = self.replica.host_by_name(&name).and_then(|host| self.replica.hosts.get(&host));
-            record.is_some_and(|record| {
-                record.status.attributes.get("shutdown").is_some_and(|since| since != "0")
-            })
-        };
-        banned.retain(|vm, _| stops.contains(vm) && self.vm_facts(vm).host.is_some_and(|host| !leaves(host)));
-        if banned.is_empty() {
-            return Vec::new();
-        }
-        self.health.ignores_bans = true;
-        let needed = outcome(&schedule(self).2).stops;
-        self.health.ignores_bans = false;
-        banned.retain(|vm, _| !needed.contains(vm));
-        banned.into_iter().map(|(vm, host)| Directive::Freeze { vm, host }).collect()
+    /// Returns the time until every storage fault has lasted for `storage-loss-timeout`.
+    fn storage_patience_ms(&self) -> u64 {
+        let timings = Timings::of(self.replica.cib().property_duration_ms(STORAGE_LOSS_TIMEOUT));
+        let faults = self.health.decision.status.storage_faults.iter();
+        let left =
+            faults.map(|fault| timings.silent_ms.saturating_sub(fault.for_seconds.saturating_mul(1000)));
+        left.max().unwrap_or(0)
     }
 
     /// Whether a fencing for lost storage is needless, because its target reads that storage again. No other fencing lacks both a

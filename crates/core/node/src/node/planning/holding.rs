@@ -55,6 +55,42 @@ fn nodes_of(action: &Action) -> impl Iterator<Item = &str> {
     own.chain(target.map(|(_, target)| target))
 }
 
+fn node_of(action: &Action) -> Option<&str> {
+    action.node.as_ref().map(|node| node.uname.as_str())
+}
+
+/// What a plan does to a running resource. The mildest comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Interruption {
+    None,
+    Restart,
+    Stop,
+}
+
+/// Returns the interruption by a plan's counterpart of an action. The action may be from another plan.
+fn interruption(plan: &Plan, action: &Action) -> Interruption {
+    let resource = subject(action).map(|(id, _)| id);
+    let own: Vec<&Action> =
+        plan.actions.iter().filter(|one| subject(one).map(|(id, _)| id) == resource).collect();
+    let has = |task: OperationName| own.iter().any(|one| *one.task() == task);
+    let is_planned = own.iter().any(|one| one.task() == action.task() && node_of(one) == node_of(action));
+    if !is_planned || has(OperationName::MigrateFrom) {
+        Interruption::None
+    } else if has(OperationName::Start) {
+        Interruption::Restart
+    } else {
+        Interruption::Stop
+    }
+}
+
+/// Removes actions from a plan, and empties it if only pseudo-actions are left.
+fn remove(plan: &mut Plan, held: &BTreeSet<u32>) {
+    plan.actions.retain(|action| !held.contains(&action.id));
+    if plan.actions.iter().all(|action| matches!(action.kind, ActionKind::Pseudo { .. })) {
+        plan.actions.clear();
+    }
+}
+
 /// An operation in flight, and the units that are tied to its own.
 struct Busy<'a> {
     operation: &'a Operation,
@@ -83,11 +119,43 @@ impl Node {
         let waiting: BTreeSet<u32> = plan.actions.iter().filter(must_wait).map(|action| action.id).collect();
         let stuck = self.bypass_stuck_fencings(plan, &waiting, &dependencies);
         let held = self.with_needless_stops(plan, waiting, &stuck, &dependencies);
-        plan.actions.retain(|action| !held.contains(&action.id));
-        if plan.actions.iter().all(|action| matches!(action.kind, ActionKind::Pseudo { .. })) {
-            plan.actions.clear();
-        }
+        remove(plan, &held);
         !held.is_empty()
+    }
+
+    /// Removes the stops of healthy resources that fare better in `baseline`, with all that follows them. What they depend on
+    /// stays with them. A host that shuts down waits at most `patience_ms`, and not beyond `drain-timeout`.
+    pub(crate) fn hold_avoidable_stops(&self, plan: &mut Plan, baseline: &Plan, patience_ms: u64) {
+        let dependencies = Dependencies::of(self.replica.cib(), self.replica.properties());
+        let whole: &Plan = plan;
+        let runs =
+            |one: &Action| self.is_healthy(one) || subject(one).is_some_and(|(id, _)| self.runs_excused(id));
+        let leaving: Vec<&Action> =
+            whole.actions.iter().filter(|one| takes_down(one.task()) && runs(one)).collect();
+        let (mut waiting, mut recheck_after) = (BTreeSet::new(), whole.recheck_after);
+        for &action in &leaving {
+            let Some((resource, _)) = subject(action) else { continue };
+            let host = node_of(action).and_then(|name| self.replica.host_by_name(name));
+            let left_ms = host.and_then(|host| self.drain_left_ms(host)).map(|ms| ms.min(patience_ms));
+            if left_ms == Some(0) || interruption(whole, action) <= interruption(baseline, action) {
+                continue;
+            }
+            recheck_after = recheck_after.into_iter().chain(left_ms.map(|ms| ms.div_ceil(1000))).min();
+            waiting.insert(action.id);
+            let primaries = dependencies.primaries(dependencies.unit(resource));
+            for &other in leaving.iter().filter(|other| node_of(other) == node_of(action)) {
+                let is_primary =
+                    subject(other).is_some_and(|(id, _)| primaries.contains(dependencies.unit(id)));
+                if is_primary && interruption(whole, other) < Interruption::Stop {
+                    waiting.insert(other.id);
+                }
+            }
+        }
+        if !waiting.is_empty() {
+            let held = self.with_needless_stops(whole, waiting, &BTreeSet::new(), &dependencies);
+            remove(plan, &held);
+            plan.recheck_after = recheck_after;
+        }
     }
 
     /// The nodes on which nothing may begin: those that are being fenced, and remote nodes whose connection or VM is busy.

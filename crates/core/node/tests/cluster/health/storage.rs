@@ -8,7 +8,7 @@ use hafen_protocol::HostId;
 use super::Site;
 
 impl Site {
-    fn lose(&mut self, hosts: &[u32], state: StorageState) {
+    pub(super) fn lose(&mut self, hosts: &[u32], state: StorageState) {
         self.storage.extend(hosts.iter().map(|host| ((*host, "san"), state)));
     }
 

@@ -1,0 +1,82 @@
+//! Reads that stall while a host is drained delay its migrations, and stop nothing.
+
+use hafen_api::health::StorageState;
+use hafen_api::{Edit, Request};
+
+use super::Site;
+
+impl Site {
+    fn stall(&mut self, hosts: &[u32]) {
+        self.lose(hosts, StorageState::Silent);
+        self.pass(2);
+    }
+
+    fn drain_host1(&mut self) {
+        let (node, name) = ("host1".into(), "standby".into());
+        self.change(Edit::NodeAttribute { node, name, value: Some("on".into()) });
+    }
+
+    /// Ends all faults, and checks that both VMs leave host1 by one live migration each.
+    #[track_caller]
+    fn assert_drained_live(&mut self) {
+        self.storage.clear();
+        self.until(40, |site| site.host_of("db") > 1 && site.host_of("web") > 1);
+        let counts = ["migrate_to db", "migrate_to web", "start db", "start web"].map(|one| self.count(one));
+        assert_eq!(counts, [1, 1, 0, 0], "{}", self.world.story());
+    }
+}
+
+#[test]
+fn a_vm_that_waits_for_a_target_keeps_its_mount_across_a_restart_of_the_coordinator() {
+    let mount =
+        r#"<clone id="mounts"><primitive id="mount" class="ocf" provider="test" type="service"/></clone>"#;
+    let mut site = Site::with(3, mount, r#"<rsc_order id="mount-first" first="mounts" then="db"/>"#);
+    site.stall(&[2, 3]);
+    site.drain_host1();
+    site.restart_daemon(1);
+    site.pass(15);
+    assert_eq!((site.host_of("db"), site.count("stop mount")), (1, 0), "{}", site.world.story());
+    site.assert_drained_live();
+}
+
+#[test]
+fn a_vm_that_must_run_with_a_frozen_one_waits_with_it() {
+    let mut site =
+        Site::with(3, "", r#"<rsc_colocation id="with-db" rsc="web" with-rsc="db" score="INFINITY"/>"#);
+    site.stall(&[1]);
+    site.drain_host1();
+    site.pass(5);
+    site.assert_nothing_done();
+    site.assert_drained_live();
+}
+
+#[test]
+fn a_shutdown_waits_for_targets_whose_reads_stall() {
+    let mut site = Site::new(3);
+    site.stall(&[2, 3]);
+    site.world.ask(1, Request::Shutdown);
+    site.pass(10);
+    assert_eq!(site.host_of("db"), 1, "{}", site.world.story());
+    site.assert_drained_live();
+}
+
+#[test]
+fn a_shutdown_stops_the_vm_once_its_targets_have_lost_their_storage_for_good() {
+    let mut site = Site::new(3);
+    site.stall(&[2, 3]);
+    site.world.ask(1, Request::Shutdown);
+    assert!(site.until(70, |site| site.host_of("db") == 0) >= 45, "{}", site.world.story());
+}
+
+#[test]
+fn a_ban_from_an_uninvolved_host_does_not_interrupt_ordered_migrations() {
+    let closed = |vm| format!(r#"<rsc_location id="{vm}-not-3" rsc="{vm}" node="host3" score="-INFINITY"/>"#);
+    let order = r#"<rsc_order id="db-first" first="db" then="web"/>"#.to_owned();
+    let mut site = Site::with(3, "", &[closed("db"), closed("web"), order].concat());
+    for vm in ["db", "web"] {
+        site.world.agents.slow.insert((vm.into(), "migrate_to".into()), 8_000);
+    }
+    site.drain_host1();
+    site.stall(&[3]);
+    site.assert_drained_live();
+}
