@@ -222,6 +222,25 @@ fn a_host_whose_bus_dies_keeps_what_it_runs_and_begins_nothing_where_the_policy_
 }
 
 #[test]
+fn a_daemon_that_was_left_out_of_a_view_waits_as_for_the_network() {
+    for is_back in [true, false] {
+        let (mut world, host) = running(VMS);
+        world.fencing_fails = true;
+        let ring = world.node(host).membership().view.as_ref().expect("a view").ring;
+        world.lose_bus(host, "the other members went on without this one");
+        let quorum = hafen_protocol::Delivery::Quorum { ring, quorate: true };
+        world.input(HostId(host), hafen_node::Input::Bus(quorum));
+        world.pass(8_000);
+        assert!(!stopped(&world, host), "{}", world.story());
+        if is_back {
+            world.restore_bus(host);
+        }
+        world.pass(20_000);
+        assert_eq!(stopped(&world, host), !is_back, "{}", world.story());
+    }
+}
+
+#[test]
 fn a_bus_that_is_back_at_once_stops_nothing() {
     let (mut world, host) = running(VMS);
     world.fencing_fails = true;

@@ -23,6 +23,8 @@ struct Outage {
     alone_at: u64,
     /// Whether it has formed that view.
     alone: bool,
+    /// Whether the bus has reported on quorum since it was last lost. Corosync runs then, and only a view is missing.
+    is_answering: bool,
     /// The frames to loop back to this host.
     frames: VecDeque<Vec<u8>>,
 }
@@ -102,12 +104,14 @@ impl Link {
     pub(super) fn lose(&mut self, reason: &str, now_ms: u64) -> bool {
         if let Some(outage) = &mut self.outage {
             reason.clone_into(&mut outage.reason);
+            outage.is_answering = false;
             return false;
         }
         self.outage = Some(Outage {
             reason: reason.to_owned(),
             alone_at: now_ms + BUS_LOST_PAUSE_MS,
             alone: false,
+            is_answering: false,
             frames: VecDeque::new(),
         });
         self.transport.reset();
@@ -117,6 +121,18 @@ impl Link {
     /// Why the bus is lost, if it is.
     pub(crate) fn outage(&self) -> Option<&str> {
         self.outage.as_ref().map(|outage| outage.reason.as_str())
+    }
+
+    /// Records that the bus has reported on quorum.
+    pub(crate) fn quorum_reported(&mut self) {
+        if let Some(outage) = &mut self.outage {
+            outage.is_answering = true;
+        }
+    }
+
+    /// Whether the bus is lost, and shows no sign of life.
+    pub(crate) fn is_dead(&self) -> bool {
+        self.outage.as_ref().is_some_and(|outage| !outage.is_answering)
     }
 
     /// Whether this host is in a local view.

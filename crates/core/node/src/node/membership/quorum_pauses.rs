@@ -43,8 +43,9 @@ impl Node {
 
     /// Returns the end of the pause after the loss or return of quorum, on the monotonic clock. `None` if there is no pause.
     pub(crate) fn quorum_pause_ends(&self) -> Option<u64> {
-        // If this host's own Corosync has died, waiting for the network is pointless.
-        let waits_long = self.replica.properties().waits_long_without_quorum && self.link.outage().is_none();
+        // If this host's own Corosync has died, waiting for the network is pointless. A daemon that was only too slow for a view
+        // is taken back within seconds.
+        let waits_long = self.replica.properties().waits_long_without_quorum && !self.link.is_dead();
         let pause_ms = if waits_long { QUORUM_LOST_LONG_PAUSE_MS } else { QUORUM_LOST_PAUSE_MS };
         let counted = self.quorum.votes_counted_at().filter(|_| self.fences_own_partition());
         self.quorum

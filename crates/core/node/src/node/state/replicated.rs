@@ -69,6 +69,7 @@ impl Node {
         match delivery {
             Delivery::View(view) => self.view_changed(in_order, view),
             Delivery::Quorum { ring, quorate } => {
+                self.link.quorum_reported();
                 if self.quorum.reported(ring, quorate) {
                     self.quorum_changed();
                 }

@@ -422,6 +422,7 @@ impl Group {
                 }
             };
             self.lose(&reason);
+            self.notify_quorum(); // This shows the daemon that Corosync still runs.
             self.want(now, LEFT_OUT_PAUSE_MS);
             return;
         }
