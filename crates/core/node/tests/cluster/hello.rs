@@ -96,6 +96,22 @@ fn the_host_of_a_daemon_that_goes_on_hanging_is_fenced() {
 }
 
 #[test]
+fn the_daemon_of_a_drained_host_gets_longer_to_restart() {
+    let mut world = World::new(3, VMS);
+    world.until("all run", |world| settled(world, 1));
+    let (node, name, value) = ("host3".into(), "standby".into(), Some("on".into()));
+    crate::recovery::change(&mut world, hafen_api::Edit::NodeAttribute { node, name, value });
+    world.pass(10_000);
+    assert!(world.node(3).runs_nothing_for_certain(), "{}", world.story());
+    let is_fenced = |world: &World| world.events.iter().any(|event| event.kind.as_str() == "fence-start");
+    world.kill_daemon(HostId(3));
+    world.pass(100_000);
+    assert!(!is_fenced(&world), "{}", world.story());
+    world.pass(30_000);
+    assert!(is_fenced(&world), "{}", world.story());
+}
+
+#[test]
 fn a_coordinator_that_hangs_is_succeeded_and_its_host_fenced() {
     let mut world = World::new(3, VMS);
     let both_run = |world: &World| running_on(world, "vm1").len() == 1 && running_on(world, "vm2").len() == 1;

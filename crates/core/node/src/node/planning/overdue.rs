@@ -18,6 +18,9 @@ use crate::replica::{HostRecord, HostState};
 const ANSWER_MARGIN_MS: u64 = 60_000;
 /// Timeout for a joining member to synchronise, in milliseconds.
 const JOINING_MAXIMUM_MS: u64 = 120_000;
+/// The least time for the restart of a drained host's daemon, in milliseconds. Fencing that host recovers nothing, and may
+/// interrupt the update of its packages.
+const DRAINED_RESTART_MS: u64 = 120_000;
 
 /// The coordinator's timers for daemons and orders, on the monotonic clock.
 #[derive(Debug, Default)]
@@ -59,10 +62,20 @@ impl Node {
             HostState::DaemonLost if !self.membership.in_ring(host) => {
                 Some((JOINING_MAXIMUM_MS, "a VM may have migrated to it, and its daemon did not come"))
             }
-            HostState::DaemonLost => Some((self.daemon_restart_timeout_ms(), "its daemon did not come back")),
+            HostState::DaemonLost => {
+                let minimum_ms = if self.is_drained(record) { DRAINED_RESTART_MS } else { 0 };
+                Some((self.daemon_restart_timeout_ms().max(minimum_ms), "its daemon did not come back"))
+            }
             HostState::Joining => Some((JOINING_MAXIMUM_MS, "it did not catch up with the coordinator")),
             _ => None,
         }
+    }
+
+    /// Whether a host is in standby, and known to run nothing.
+    fn is_drained(&self, record: &HostRecord) -> bool {
+        !record.outdated
+            && !record.status.claims.may_run_something()
+            && self.replica.cib().configured_node(&record.uname).is_some_and(|node| node.is_standby())
     }
 
     /// Returns a host that may run anything and whose daemon is silent. Nothing is planned until that daemon reports or times
