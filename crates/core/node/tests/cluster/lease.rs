@@ -170,6 +170,21 @@ fn a_shutdown_suspends_the_lease_if_the_other_host_lacks_the_disk() {
 }
 
 #[test]
+fn a_host_that_leaves_with_its_vm_suspends_the_lease_only_if_it_lacks_the_disk() {
+    for (disk, is_suspended) in [(DiskState::Working, false), (DiskState::Failed, true)] {
+        let mut world = active();
+        let host = running_on(&world, "vm1")[0];
+        world.ask(1, property("maintenance-mode", "true"));
+        report(&mut world, host, LeaseState::Held, |report| report.own.disk = disk);
+        world.ask(host, Request::Shutdown);
+        world.until("it has left", |world| !world.exits.is_empty());
+        assert_eq!(running_on(&world, "vm1"), [host]);
+        assert_eq!(activation(&world, 3 - host) == Some(LeaseActivation::Suspended), is_suspended);
+        assert_eq!(order(&world, host).setup == Setup::Off, is_suspended, "{}", world.story());
+    }
+}
+
+#[test]
 fn a_vm_migrates_only_to_a_host_with_a_lease() {
     let mut world = active();
     let (source, value) = (running_on(&world, "vm1")[0], Some("true".to_owned()));

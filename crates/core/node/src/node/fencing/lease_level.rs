@@ -138,21 +138,32 @@ impl Node {
         }
     }
 
-    /// Whether a host lives on the answers of its peers, and too few will remain after the requested shutdowns.
+    /// Whether a host has a lease, and only its peers renew it.
+    fn lives_on_answers(&self, record: &HostRecord) -> bool {
+        self.lease_of(record)
+            .is_some_and(|lease| lease.state == LeaseState::Held && lease.disk != DiskState::Working)
+    }
+
+    /// Whether a host lives on the answers of its peers, and too few will remain after the requested shutdowns. One that leaves
+    /// with its resources stays bound without the disk, and has no daemon to learn of a later suspension.
     fn would_shutdown_reset_a_host(&self) -> bool {
         let hosts = || self.replica.hosts.iter().filter(|(_, record)| is_member(record));
         let staying = hosts().filter(|(_, record)| !is_leaving(record)).count();
         let needs_peers = |(host, record): (&HostId, &HostRecord)| {
-            let lacks_disk =
-                |lease: HostLease| lease.state == LeaseState::Held && lease.disk != DiskState::Working;
-            hosts().any(|(other, one)| other != host && is_leaving(one))
-                && self.lease_of(record).is_some_and(lacks_disk)
+            hosts().any(|(other, one)| other != host && is_leaving(one)) && self.lives_on_answers(record)
         };
-        staying * 2 <= self.replica.configured.len() && hosts().any(needs_peers)
+        let leaves_bound = |(host, record): (&HostId, &HostRecord)| {
+            is_leaving(record) && self.fencer.is_disarming(*host) && self.lives_on_answers(record)
+        };
+        staying * 2 <= self.replica.configured.len() && hosts().any(needs_peers) || hosts().any(leaves_bound)
     }
 
     /// Whether a host that leaves must wait until the suspension of the lease is committed.
-    pub(crate) fn awaits_lease_suspension(&self) -> bool {
+    pub(crate) fn awaits_lease_suspension(&mut self, host: HostId) -> bool {
+        let lacks_disk = self.replica.hosts.get(&host).is_some_and(|record| self.lives_on_answers(record));
+        if lacks_disk && !self.left_behind(host).is_empty() {
+            self.fencer.expect_disarming(host);
+        }
         let is_suspended = self.replica.cib().lease_activation() == Some(LeaseActivation::Suspended);
         let is_due = self.lease_activation_due() == Some(LeaseActivation::Suspended);
         self.quorate() && self.membership.term_open && (is_due || is_suspended && self.own_change_is_open())

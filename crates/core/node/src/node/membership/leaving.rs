@@ -107,17 +107,17 @@ impl Node {
             self.multicast(&Message::Forget { host, resource, operation: None, transition_key: None });
             return Some(why);
         }
-        if self.awaits_lease_suspension() {
-            return Some(format!(
-                "{name} cannot leave yet: the lease is suspended first, because a host lacks the lease disk"
-            ));
-        }
         let shared = self.shared_with_silent_host(host).map(|(resource, other)| {
             format!("{name} cannot leave yet: it runs {resource}, and {other} may run it, too")
         });
         let why =
             format!("{name} cannot leave yet: the others first record that its watchdog will be disarmed");
-        shared.or_else(|| self.awaits_disarming(host).then_some(why))
+        let suspends = format!(
+            "{name} cannot leave yet: the lease is suspended first, because a host lacks the lease disk"
+        );
+        shared
+            .or_else(|| self.awaits_lease_suspension(host).then_some(suspends))
+            .or_else(|| self.awaits_disarming(host).then_some(why))
     }
 
     pub(crate) fn member_leaves(&mut self, in_order: InOrder, from: MemberId, position: u64) {
