@@ -28,6 +28,9 @@ use crate::{Targets, Wake};
 
 const TICKS_PER_READ: u64 = STORAGE_PROBE_EVERY_MS / SAMPLES_EVERY_MS;
 const SILENT_TICKS: u64 = SILENT_AFTER_MS / SAMPLES_EVERY_MS;
+/// Storage that was silent and has completed other I/O since is silent again after this long. The tracker bridges a gap of 10 s in
+/// the results, so after a shorter one a fault would count as unbroken although the VMs' I/O goes on.
+const SILENT_AGAIN_TICKS: u64 = 15_000 / SAMPLES_EVERY_MS;
 /// Limit of the reading threads. It allows for some that still wait for a device or mount which has been replaced.
 const READERS_MAXIMUM: usize = STORAGE_TARGETS_MAXIMUM + 64;
 
@@ -42,6 +45,9 @@ struct Wait {
     /// The ticks since the storage's last sign of life, without those in which the thread waited for a CPU.
     silent_ticks: u64,
     completed: Option<u64>,
+    was_silent: bool,
+    /// Whether the storage has completed other I/O after it was silent.
+    has_revived: bool,
 }
 
 impl Wait {
@@ -51,7 +57,9 @@ impl Wait {
         let has_progress = before.zip(completed).is_some_and(|(before, now)| before != now);
         self.ticks += 1;
         self.silent_ticks = if has_progress { 0 } else { self.silent_ticks + u64::from(is_asleep) };
-        if self.silent_ticks >= SILENT_TICKS {
+        self.has_revived |= has_progress && self.was_silent;
+        if self.silent_ticks >= if self.has_revived { SILENT_AGAIN_TICKS } else { SILENT_TICKS } {
+            self.was_silent = true;
             return Some(sample(StorageState::Silent, ""));
         }
         (self.ticks >= SILENT_TICKS)

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use hafen_health::{Inventory, Samples, Tracker};
 use hafen_sys::Deadline;
 
 use super::place::PathKind;
@@ -28,6 +29,30 @@ fn only_a_sleeping_read_on_storage_without_progress_is_silent() {
     for states in [busy, starved] {
         assert!(states[3..].iter().all(|state| *state == Some(StorageState::Unknown)), "{states:?}");
     }
+}
+
+#[test]
+fn occasional_io_of_the_vms_ends_a_silence() {
+    let target = disk(Path::new("/disk"));
+    let inventory = Inventory { storage: [("one".to_owned(), target)].into(), ..Inventory::default() };
+    // Returns the longest fault in the reports, while one read waits and other I/O completes at this interval.
+    let longest_ms = |every: u64| {
+        let (mut wait, mut tracker, mut longest_ms) = (Wait::default(), Tracker::default(), 0);
+        for tick in 0..120 {
+            let result = wait.tick(true, Some(tick / every)).unwrap_or_default();
+            let samples = Samples { storage: [("one".to_owned(), result)].into(), ..Samples::default() };
+            let report = tracker.report(&inventory, &samples, &[], tick * SAMPLES_EVERY_MS);
+            let reading = &report.storage["one"];
+            if reading.state.is_fault() {
+                longest_ms = reading.failing_ms.max(longest_ms);
+            }
+        }
+        longest_ms
+    };
+    for every in 1..=30 {
+        assert!(longest_ms(every) <= every * SAMPLES_EVERY_MS + SILENT_AFTER_MS, "{every}");
+    }
+    assert!(longest_ms(1000) >= 100 * SAMPLES_EVERY_MS);
 }
 
 /// Returns the first result for a target.
