@@ -47,6 +47,8 @@ pub(super) struct Disk {
     /// Whether the last round has read this cluster's header. After an error, the path may lead to another disk.
     is_verified: bool,
     has_wrong_header: bool,
+    /// Whether a record of this executor has reached the disk.
+    has_written: bool,
     pub(super) error: Option<String>,
     pub(super) twin_until_ms: u64,
     pub(super) has_written_leave: bool,
@@ -150,13 +152,16 @@ impl Lease {
     fn next_mode(&self) -> Mode {
         let state = &self.state;
         let runs_nothing = state.order.runs_nothing || makes!(self, ReleaseWhileRunning);
-        let is_idle = runs_nothing && !state.is_held && state.until_ms.is_none();
-        let without_lease = if is_idle { Mode::Released } else { Mode::Exempt };
+        let is_free = !state.is_held && state.until_ms.is_none();
+        let without_lease = if runs_nothing && is_free { Mode::Released } else { Mode::Exempt };
+        // `armed` would bind a host that runs something, and only another write frees it. So a write must have worked first.
+        let is_writable = self.disk.has_written && self.disk.error.is_none();
         match state.order.leave {
             _ if state.is_off => Mode::Exempt,
             Some(Leave::Released) => Mode::Released,
             Some(Leave::Exempt) => Mode::Exempt,
             None if !state.is_claimed || !self.has_watchdog() => without_lease,
+            None if is_free && !state.order.runs_nothing && !is_writable => without_lease,
             None if !state.is_held && (self.is_excluded() || self.awaits_peers()) => without_lease,
             None if state.is_held && state.order.alone.is_some() => Mode::Alone,
             // Without a working disk, the deadline could not be lifted again.
@@ -245,6 +250,7 @@ impl Lease {
         if !std::mem::replace(&mut self.state.is_claimed, true) || had_failed {
             self.disk.due_ms = self.now_ms;
         }
+        self.disk.has_written = true;
         self.state.terms = vec![slot.terms.clone()];
         self.disk.has_written_leave = match self.state.order.leave {
             Some(Leave::Released) => slot.mode == Mode::Released,

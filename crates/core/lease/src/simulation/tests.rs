@@ -1,7 +1,7 @@
 //! Shell: the runs of the simulation. `HAFEN_LEASE_SEEDS` sets the number of seeds of the long run.
 #![allow(clippy::disallowed_methods)]
 
-use super::io::Fault;
+use super::io::{DiskFault, Fault};
 use super::{Event, Mistake, World};
 use crate::disk::{Mode, SlotCopy};
 use crate::{DiskState, Host, HostLease, LeaseState, Leave, Obstacle, ProofKind, Timings, Verdict};
@@ -340,6 +340,21 @@ fn a_host_that_leaves_with_its_vms_keeps_its_lease_until_its_slot_says_so() {
     world.ask_for_proof(1, 2, ProofKind::Fence);
     world.run(60_000);
     assert_eq!((world.verdict(1), world.resets()), (Some(Verdict::Blocked(Obstacle::Exempt)), vec![0, 0]));
+}
+
+#[test]
+fn a_host_that_returns_to_its_vms_is_not_bound_by_a_disk_that_it_can_only_read() {
+    let mut world = running(2, 1);
+    world.power_off(1);
+    world.machine(2).order.leave = Some(Leave::Exempt);
+    world.send_order(2);
+    world.run(3_000);
+    world.kill_executor(2, 500);
+    world.machine(2).order.leave = None;
+    world.machine(2).next_disk = Some(DiskFault { until_ms: FOR_EVER_MS, kind: Fault::Fails });
+    world.run(60_000);
+    assert_eq!(world.resets(), [0, 0]);
+    assert!(world.runs(2) && world.own(2).state == LeaseState::NoDisk);
 }
 
 #[test]
