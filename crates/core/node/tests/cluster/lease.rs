@@ -185,6 +185,18 @@ fn a_host_that_leaves_with_its_vm_suspends_the_lease_only_if_it_lacks_the_disk()
 }
 
 #[test]
+fn a_new_host_suspends_the_lease_only_if_a_member_lacks_the_disk() {
+    for (disk, is_suspended) in [(DiskState::Working, false), (DiskState::Failed, true)] {
+        let mut world = active();
+        report(&mut world, 1, LeaseState::Held, |report| report.own.disk = disk);
+        world.list_hosts(&[1, 2, 3]);
+        world.until("three are configured", |world| world.node(1).replica().configured.len() == 3);
+        world.pass(1_000);
+        assert_eq!(order(&world, 1).setup == Setup::Off, is_suspended, "{}", world.story());
+    }
+}
+
+#[test]
 fn a_vm_migrates_only_to_a_host_with_a_lease() {
     let mut world = active();
     let (source, value) = (running_on(&world, "vm1")[0], Some("true".to_owned()));

@@ -122,7 +122,9 @@ impl Node {
             None => Some(LeaseActivation::Starting(number)),
             Some(LeaseActivation::Suspended) => all(&|record| is_member(record) && !is_leaving(record))
                 .then_some(LeaseActivation::Starting(number)),
-            Some(_) if self.would_shutdown_reset_a_host() => Some(LeaseActivation::Suspended),
+            Some(_) if self.would_shutdown_reset_a_host() || self.would_host_change_strand_a_host() => {
+                Some(LeaseActivation::Suspended)
+            }
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }
@@ -156,6 +158,13 @@ impl Node {
             is_leaving(record) && self.fencer.is_disarming(*host) && self.lives_on_answers(record)
         };
         staying * 2 <= self.replica.configured.len() && hosts().any(needs_peers) || hosts().any(leaves_bound)
+    }
+
+    /// Whether the list of hosts is about to change while a host lacks the disk. Its slot would keep the old list, and so it would
+    /// need the answers of hosts that the cluster can do without.
+    fn would_host_change_strand_a_host(&self) -> bool {
+        self.next_host_change().is_some()
+            && self.replica.hosts.values().any(|record| is_member(record) && self.lives_on_answers(record))
     }
 
     /// Whether a host that leaves must wait until the suspension of the lease is committed.

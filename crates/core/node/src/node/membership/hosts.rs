@@ -150,7 +150,7 @@ impl Node {
         is_sent || applied_at.is_some_and(|position| !self.is_committed(position, false))
     }
 
-    fn next_host_change(&self) -> Option<HostChange> {
+    pub(crate) fn next_host_change(&self) -> Option<HostChange> {
         let wanted = self.hosts_wanted();
         if wanted.is_empty() {
             return None;
