@@ -1,5 +1,7 @@
 //! Previews the actions that a configuration change would cause.
 
+mod migrations;
+
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -153,8 +155,11 @@ impl fmt::Display for Blocker {
 }
 
 /// Compares the plans for a CIB and for its changed version, both with the current status. `seconds` is the time since 1970.
+/// A live migration in progress counts as complete.
 #[must_use]
 pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
+    let completed = [before, after].map(migrations::completed);
+    let (before, after) = (&*completed[0], &*completed[1]);
     let now = Seconds::try_from(seconds).unwrap_or(Seconds::MAX);
     let inputs = [before, after].map(|cib| corrections::applied(cib, now));
     let present = ClusterView::decide(&inputs[0], now, Options::default());

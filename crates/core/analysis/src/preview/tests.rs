@@ -142,3 +142,56 @@ fn a_passing_obstacle_restarts_nothing_and_is_named() {
     assert!(!preview.interrupts());
     assert_eq!(preview.warnings, ["vm1 cannot migrate now and stays where it is, because it has a snapshot"]);
 }
+
+/// Returns a cluster in which vm1 migrates from host1 to host2. `records` are host, operation, and whether it is pending.
+fn migrating(constraints: &str, records: &[(usize, &str, bool)]) -> Cib {
+    let vm = dummy("vm1").replace(
+        "/>",
+        r#"><meta_attributes id="m"><nvpair id="m-a" name="allow-migrate" value="true"/></meta_attributes></primitive>"#,
+    );
+    let mut cib = cluster(&vm, constraints, "", &RUNNING[..1]);
+    let histories: Vec<_> = cib
+        .node_states()
+        .filter_map(|state| state.descendants().find(|one| one.id() == Some("vm1")))
+        .map(|one| one.node())
+        .collect();
+    for (host, operation, is_pending) in records {
+        let (call, rc, status) = if *is_pending { ("-1", "193", "-1") } else { ("9", "0", "0") };
+        let document = cib.document_mut();
+        let record = document.append_element(histories[host - 1], "lrm_rsc_op");
+        let id = format!("vm1_{operation}_0");
+        for (name, value) in [
+            ("id", id.as_str()),
+            ("operation", *operation),
+            ("call-id", call),
+            ("rc-code", rc),
+            ("op-status", status),
+            ("interval", "0"),
+            ("transition-key", "2:2:0:0a0a0a0a-0000-4000-8000-000000000000"),
+            ("migrate_source", "host1"),
+            ("migrate_target", "host2"),
+        ] {
+            document.set_attribute(record, name, value);
+        }
+    }
+    cib
+}
+
+#[test]
+fn a_migration_in_progress_counts_as_complete() {
+    let ban = |host: u8| {
+        format!(r#"<rsc_location id="not-{host}" rsc="vm1" node="host{host}" score="-INFINITY"/>"#)
+    };
+    let stages: [&[(usize, &str, bool)]; 3] = [
+        &[(1, "migrate_to", true)],
+        &[(1, "migrate_to", false), (2, "migrate_from", true)],
+        &[(1, "migrate_to", false), (2, "migrate_from", false), (1, "stop", true)],
+    ];
+    for records in stages {
+        let with =
+            |constraints: &str| preview(&migrating("", records), &migrating(constraints, records), NOW);
+        assert_eq!(with(&ban(1)).consequences, [], "{records:?}");
+        let onwards = with(&format!("{}{}", ban(1), ban(2)));
+        assert_eq!(consequence_lines(&onwards), ["Migrate vm1 from host2 to host3"], "{records:?}");
+    }
+}
