@@ -139,6 +139,9 @@ pub struct Turn {
     known_errors: BTreeSet<String>,
     /// The boot that the reboot ends.
     boot_id: String,
+    /// The VMs that are to leave the host by live migration.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    live_vms: BTreeSet<String>,
 }
 
 /// The recorded state of a task.

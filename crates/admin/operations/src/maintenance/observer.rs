@@ -14,6 +14,7 @@ use hafen_scheduler::{ResourceStatus, Verb, resource_statuses};
 
 use super::{GetMaintenanceFacts, ListErrors};
 use crate::cluster::now;
+use crate::migrations::operations;
 use crate::tasks::Subject;
 use crate::{Cluster, Failure, HostMode, Move, MovePreview, clear_moves, failure_words, is_fence_device};
 
@@ -125,11 +126,23 @@ impl Observer for ClusterObserver<'_> {
     fn obstacles(&mut self, host: &str) -> Result<Vec<Obstacle>, Failure> {
         let before = self.live_cib()?;
         if let Some(found) = crate::fallback_links::in_use_in(&before) {
-            return Ok(vec![Obstacle { can_stop: false, text: found.text() }]);
+            return Ok(vec![Obstacle { resource: String::new(), can_stop: false, text: found.text() }]);
         }
         let mut draft = Cluster::of_draft(before.clone());
         draft.set_host_mode(&[host], HostMode::Standby)?;
         Ok(obstacles(&before, &preview(&before, &draft.cib(true)?, now()), host))
+    }
+
+    fn started(&mut self) -> Result<BTreeSet<(String, String)>, Failure> {
+        let cib = self.cluster.cib(true)?;
+        // A stop replaces the record of the start, and an arriving migration writes none.
+        let starts = operations(&cib).filter(|(.., one)| {
+            one.attribute("operation") == Some("start") && one.attribute("rc-code") == Some("0")
+        });
+        let pairs = starts.filter_map(|(state, resource, _)| {
+            Some((resource.to_owned(), state.attribute("uname")?.to_owned()))
+        });
+        Ok(pairs.collect())
     }
 
     fn live_moves(&mut self, wanted: &[(String, String)]) -> Result<Vec<(String, String)>, Failure> {
@@ -184,17 +197,20 @@ fn obstacles(cib: &Cib, preview: &Preview, host: &str) -> Vec<Obstacle> {
             (true, Some(reason)) => format!("{} would be restarted, due to {reason}", one.subject),
             (false, _) => format!("{} would be interrupted ({one})", one.subject),
         };
-        found.insert(&one.subject, Obstacle { can_stop: true, text });
+        found.insert(&one.subject, Obstacle { resource: one.subject.clone(), can_stop: true, text });
     }
     for idle in preview.leaves_nowhere() {
         let is_it = |one: &&ResourceStatus| one.id == idle.resource || one.name == idle.resource;
         if vms.contains(&idle.resource) || !all.iter().find(is_it).is_some_and(is_spare) {
-            found.insert(&idle.resource, Obstacle { can_stop: true, text: idle.to_string() });
+            found.insert(
+                &idle.resource,
+                Obstacle { resource: idle.resource.clone(), can_stop: true, text: idle.to_string() },
+            );
         }
     }
     for one in here().filter(|one| one.is_unmanaged) {
         let text = format!("{} stays, because it is unmanaged, blocked or in maintenance", one.id);
-        found.insert(&one.id, Obstacle { can_stop: false, text });
+        found.insert(&one.id, Obstacle { resource: one.id.clone(), can_stop: false, text });
     }
     found.into_values().collect()
 }
@@ -262,7 +278,13 @@ location cli-prefer-pinned pinned inf: a";
         assert_eq!(found.len(), wanted.len(), "{found:?}");
         for (one, (words, can_stop)) in found.iter().zip(wanted) {
             assert!(one.text.starts_with(words) && one.can_stop == can_stop, "{one:?}");
+            assert_eq!(words.split(' ').next(), Some(one.resource.as_str()));
         }
+        let started = observer.started().expect("a history");
+        assert_eq!(
+            ["a", "b"].map(|host| started.contains(&("live".to_owned(), host.to_owned()))),
+            [true, false]
+        );
         assert_eq!(observer.obstacles("b").expect("a preview"), []);
     }
 

@@ -1,8 +1,8 @@
 //! The conditions for taking a host out, and for trusting it again.
 
 use super::{
-    ClusterFacts, Finding, Goal, HostFacts, IfBlocked, Job, NoAnswer, Observer, Presence, RebootPolicy,
-    Refusal, Remedy, RunState,
+    ClusterFacts, Finding, Goal, HostFacts, IfBlocked, Job, NoAnswer, Observer, Obstacle, Presence,
+    RebootPolicy, Refusal, Remedy, RunState,
 };
 
 /// Limit of the names or reasons in one message.
@@ -49,7 +49,7 @@ pub(super) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String
 /// The verdict on emptying a host.
 pub(super) enum Verdict {
     /// Holds the interruptions that the job allows.
-    Go(Vec<String>),
+    Go(Vec<Obstacle>),
     Skip(String),
     Refuse(Refusal),
 }
@@ -66,7 +66,9 @@ pub fn schedule<O: Observer>(job: &Job, observer: &mut O) -> Result<Schedule, O:
     hosts.sort_by_key(|host| cluster.coordinator.as_ref() == Some(*host));
     for host in hosts {
         match can_empty(job, host, observer)? {
-            Verdict::Go(interruptions) => schedule.warnings.extend(interruptions),
+            Verdict::Go(interruptions) => {
+                schedule.warnings.extend(interruptions.into_iter().map(|one| one.text))
+            }
             Verdict::Refuse(why) => schedule.refuse(Some(why)),
             Verdict::Skip(why) => {
                 schedule.skipped.push((host.clone(), why));
@@ -105,7 +107,7 @@ pub(super) fn can_empty<O: Observer>(job: &Job, host: &str, observer: &mut O) ->
     let obstacles = observer.obstacles(host)?;
     let can_stop = obstacles.iter().all(|one| one.can_stop);
     if obstacles.is_empty() || can_stop && job.if_blocked == IfBlocked::Stop {
-        return Ok(Verdict::Go(obstacles.into_iter().map(|one| one.text).collect()));
+        return Ok(Verdict::Go(obstacles));
     }
     let why = format!("{host} cannot be drained: {}", joined(obstacles.iter().map(|one| &one.text), "; "));
     Ok(match (job.if_blocked, job.goal, can_stop) {

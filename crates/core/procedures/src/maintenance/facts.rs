@@ -23,6 +23,9 @@ pub trait Observer {
     /// Previews a host's standby, and returns what speaks against it.
     fn obstacles(&mut self, host: &str) -> Result<Vec<Obstacle>, Self::Error>;
 
+    /// Returns the pairs of resource and host where the resource came up by a start, and not by a live migration.
+    fn started(&mut self) -> Result<BTreeSet<(String, String)>, Self::Error>;
+
     /// Returns those of the moves (VM and target) that are live, last, and interrupt nothing when they are made together.
     fn live_moves(&mut self, wanted: &[(String, String)]) -> Result<Vec<(String, String)>, Self::Error>;
 }
@@ -134,6 +137,8 @@ impl ClusterFacts {
 /// A resource that a drain would harm, or could not move.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Obstacle {
+    /// Empty if the obstacle concerns the whole cluster.
+    pub resource: String,
     /// Whether the host would become empty if the resource may be stopped.
     pub can_stop: bool,
     /// A sentence that names the resource, without a full stop.

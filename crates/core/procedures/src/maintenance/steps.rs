@@ -1,9 +1,11 @@
 //! The steps of a host's turn.
 
+use std::collections::BTreeSet;
+
 use super::checks::{Verdict, can_empty, errors, joined, listed, may_leave, refuse_errors, schedule};
 use super::{
-    ClusterFacts, Effect, FailedOperation, Goal, Job, Observer, Phase, Presence, RebootPolicy, Refusal,
-    RunState, State, Step, Turn,
+    ClusterFacts, Effect, FailedOperation, Goal, IfBlocked, Job, Observer, Phase, Presence, RebootPolicy,
+    Refusal, RunState, State, Step, Turn,
 };
 
 const MINUTE_MS: u64 = 60_000;
@@ -17,6 +19,8 @@ const UPDATE_TIMEOUT_MS: u64 = 60 * MINUTE_MS;
 pub(super) const SETTLE_TIMEOUT_MS: u64 = 120 * MINUTE_MS;
 /// How long the cluster must have been idle before a drain counts as stuck.
 const IDLE_MS: u64 = 3_000;
+/// Limit of the names in `Turn::live_vms`, in bytes of JSON. The restart of a further VM is not noticed.
+const LIVE_BYTES_MAXIMUM: usize = 8 << 10;
 
 /// The inputs of one step.
 pub(super) struct Context<'a, O> {
@@ -50,7 +54,7 @@ pub fn next<O: Observer>(job: &Job, state: &mut State, observer: &mut O) -> Resu
         Phase::Plan => context.plan()?,
         Phase::Ready => context.ready()?,
         Phase::Standby => context.standby()?,
-        Phase::Drain => context.drain(),
+        Phase::Drain => context.drain()?,
         Phase::Withdraw => context.end_standby(Phase::Report),
         Phase::Report => context.report(),
         Phase::Update => context.update(),
@@ -195,7 +199,7 @@ impl<O: Observer> Context<'_, O> {
                 return Ok(if self.has_lasted(CHECK_TIMEOUT_MS) { self.give_up(why) } else { Step::Wait });
             }
         };
-        let vms = self.cluster.vms_on(&self.host);
+        let (vms, live_vms) = (self.cluster.vms_on(&self.host), self.live_vms()?);
         self.state.turn = Some(Turn {
             host: self.host.clone(),
             was_standby: self.cluster.presence(&self.host) == Presence::Standby,
@@ -205,14 +209,31 @@ impl<O: Observer> Context<'_, O> {
             failures_until: self.cluster.newest_failure(),
             known_errors,
             boot_id: String::new(),
+            live_vms,
         });
         Ok(self.enter(Phase::Standby))
+    }
+
+    /// Returns the host's VMs for which the preview announces no interruption. They are recorded before the standby, because a
+    /// step that is repeated after it sees neither the VMs that have left nor the restarts that have begun.
+    fn live_vms(&mut self) -> Result<BTreeSet<String>, O::Error> {
+        let may_stop = self.job.if_blocked == IfBlocked::Stop;
+        let announced = if may_stop { self.observer.obstacles(&self.host)? } else { Vec::new() };
+        let (mut live, mut bytes) = (BTreeSet::new(), 0);
+        for (vm, facts) in self.cluster.on(&self.host) {
+            if facts.is_vm && facts.hosts.len() == 1 && announced.iter().all(|one| one.resource != *vm) {
+                bytes += vm.len() + r#""","#.len();
+                live.extend((bytes <= LIVE_BYTES_MAXIMUM).then(|| vm.clone()));
+            }
+        }
+        Ok(live)
     }
 
     /// Previews the standby in the step that begins it, so that the preview is never old.
     fn standby(&mut self) -> Result<Step, O::Error> {
         Ok(match can_empty(self.job, &self.host, self.observer)? {
-            Verdict::Go(_) => {
+            Verdict::Go(announced) => {
+                self.turn().live_vms.retain(|vm| announced.iter().all(|one| one.resource != *vm));
                 self.enter(Phase::Drain);
                 Step::Do(Effect::BeginStandby(self.host.clone()))
             }
@@ -240,11 +261,11 @@ impl<O: Observer> Context<'_, O> {
         if self.turn().was_standby { Step::Continue } else { Step::Do(Effect::EndStandby(self.host.clone())) }
     }
 
-    fn drain(&mut self) -> Step {
+    fn drain(&mut self) -> Result<Step, O::Error> {
         let host = self.host.clone();
         // The VMs of a lost host need the room.
         if self.cluster.hosts_up() < self.turn().hosts_up {
-            return self.withdraw(format!("a host has left the cluster during the drain of {host}"));
+            return Ok(self.withdraw(format!("a host has left the cluster during the drain of {host}")));
         }
         let left = self.cluster.vms_on(&host);
         if std::mem::replace(&mut self.turn().vms_left, left) != left {
@@ -253,7 +274,8 @@ impl<O: Observer> Context<'_, O> {
         let is_settled = self.cluster.waiting_for.is_none();
         let is_online = self.cluster.presence(&host) == Presence::Online;
         if is_settled && !is_online && self.cluster.on(&host).next().is_none() {
-            return self.drained();
+            let restarted = self.restarted()?;
+            return Ok(self.drained(&restarted));
         }
         // The cluster would try a failed migration again after a pause.
         let is_changing = self.cluster.resources.values().any(|one| one.is_changing);
@@ -262,10 +284,23 @@ impl<O: Observer> Context<'_, O> {
         self.state.idle_since_ms = is_idle.then(|| self.state.idle_since_ms.unwrap_or(now_ms));
         let is_stuck = self.state.idle_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= IDLE_MS);
         if !is_stuck && !self.has_lasted(SETTLE_TIMEOUT_MS) {
-            return Step::Wait;
+            return Ok(Step::Wait);
         }
         let why = if is_online { format!("the standby of {host} was ended") } else { self.what_stays() };
-        self.withdraw(why)
+        Ok(self.withdraw(why))
+    }
+
+    /// Returns the VMs that were to migrate live, but were stopped and started.
+    fn restarted(&mut self) -> Result<Vec<String>, O::Error> {
+        let (live, started) = (std::mem::take(&mut self.turn().live_vms), self.observer.started()?);
+        let is_there = |vm: &String, host: &String| {
+            self.cluster.resources.get(vm).is_some_and(|one| one.hosts.contains(host))
+        };
+        Ok(started
+            .into_iter()
+            .filter(|(vm, host)| live.contains(vm) && is_there(vm, host))
+            .map(|(vm, _)| vm)
+            .collect())
     }
 
     fn what_stays(&self) -> String {
@@ -285,11 +320,17 @@ impl<O: Observer> Context<'_, O> {
         format!("the drain of {} has failed: {}", self.host, joined(stays, "; "))
     }
 
-    fn drained(&mut self) -> Step {
+    fn drained(&mut self, restarted: &[String]) -> Step {
         let host = self.host.clone();
         let is_down = self.new_failures().iter().any(|one| self.cluster.host_of(&one.resource).is_none());
         if let Some(text) = self.failure_text().filter(|_| is_down || self.job.goal != Goal::Drain) {
             return self.withdraw(format!("the drain of {host} has failed: {text}"));
+        }
+        let restarted = listed(restarted);
+        if !restarted.is_empty() && self.job.goal != Goal::Drain {
+            return self.withdraw(format!(
+                "the drain of {host} has restarted {restarted} instead of migrating live"
+            ));
         }
         match self.job.goal {
             Goal::Update => {
@@ -302,7 +343,14 @@ impl<O: Observer> Context<'_, O> {
                     |vm: &&String| self.cluster.resources.get(*vm).is_some_and(|one| one.hosts.is_empty());
                 let off = listed(self.state.homes.keys().filter(is_off));
                 let off = if off.is_empty() { off } else { format!(". Not running: {off}") };
-                Step::Done(format!("{host} is empty, and stays in standby until you bring it online{off}"))
+                let cold = if restarted.is_empty() {
+                    restarted
+                } else {
+                    format!(". Restarted instead of migrated: {restarted}")
+                };
+                Step::Done(format!(
+                    "{host} is empty, and stays in standby until you bring it online{off}{cold}"
+                ))
             }
         }
     }

@@ -267,6 +267,30 @@ fn a_vm_that_cannot_migrate_is_stopped_only_on_request() {
 }
 
 #[test]
+fn a_restart_that_no_preview_has_announced_is_named_and_halts_an_update() {
+    let mut model = Model::new(3);
+    model.fault = Some(Fault::MovesRestart);
+    let [drain, reboot, rolling] = jobs();
+    // The fourth step begins the standby.
+    for event in [None, Some((3, Event::LongCrash))] {
+        let mut run = Run::new(&rolling, &model);
+        let why = "the drain of h2 has restarted a2, b2 instead of migrating live";
+        assert_eq!(run.go(event), End::Halted(why.to_owned()));
+        assert!(run.model.order.is_empty() && run.model.in_standby().is_empty());
+        run.model.fault = None;
+        assert!(matches!(run.go(None), End::Done(_)) && run.restarts() == 2);
+    }
+    let end = Run::new(&drain, &model).go(None);
+    assert!(
+        matches!(&end, End::Done(text) if text.ends_with("Restarted instead of migrated: a1, b1")),
+        "{end:?}"
+    );
+    model.vms.get_mut("a1").expect("a VM").can_migrate = false;
+    let end = Run::new(&Job { if_blocked: IfBlocked::Stop, ..reboot }, &model).go(None);
+    assert!(matches!(&end, End::Failed(text) if text.contains("has restarted b1 instead")), "{end:?}");
+}
+
+#[test]
 fn a_drain_that_would_take_storage_from_a_vm_is_refused() {
     let [_, mirrored, _] = clusters();
     for (fault, words) in [(Fault::SoleCopy, "h1 has the only good copy"), (Fault::OtherVm, "h1 runs stray")]

@@ -1,6 +1,6 @@
 //! A small cluster that carries out effects, and asserts that they are safe.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 
 use super::super::*;
@@ -27,6 +27,8 @@ pub(super) struct Vm {
     pub(super) host: String,
     pub(super) can_migrate: bool,
     pub(super) restarts: u32,
+    /// Whether it came to its host by a live migration.
+    has_migrated: bool,
     /// The target of its migration, and whether a task holds the VM.
     moving: Option<(String, bool)>,
 }
@@ -35,6 +37,8 @@ pub(super) struct Vm {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fault {
     MigrationsFail,
+    /// The cluster moves VMs by a stop and a start, against its preview and without a failure.
+    MovesRestart,
     ProgramFails,
     ProgramHangs,
     BootHangs,
@@ -72,7 +76,13 @@ impl Model {
         for number in 1..=hosts {
             let host = format!("h{number}");
             for letter in ['a', 'b'] {
-                let vm = Vm { host: host.clone(), can_migrate: true, restarts: 0, moving: None };
+                let vm = Vm {
+                    host: host.clone(),
+                    can_migrate: true,
+                    restarts: 0,
+                    has_migrated: false,
+                    moving: None,
+                };
                 model.vms.insert(format!("{letter}{number}"), vm);
             }
             model.hosts.insert(host, Host::default());
@@ -164,7 +174,8 @@ impl Model {
             if self.has(Fault::MigrationsFail) || !self.is_up(&to) {
                 self.fail(name, &vm.host);
             } else {
-                (vm.host, vm.restarts) = (to, vm.restarts + u32::from(!vm.can_migrate));
+                vm.has_migrated = vm.can_migrate && !self.has(Fault::MovesRestart);
+                (vm.host, vm.restarts) = (to, vm.restarts + u32::from(!vm.has_migrated));
             }
         } else if !self.is_up(&vm.host) {
             vm.host = self.target(&vm.host).unwrap_or(vm.host);
@@ -303,8 +314,17 @@ impl Observer for Model {
         let is_stuck = |vm: &Vm| vm.host == host && (!vm.can_migrate || self.target(host).is_none());
         let stuck = self.vms.iter().filter(|(_, vm)| is_stuck(vm) && !self.hosts[host].is_standby);
         Ok(stuck
-            .map(|(name, _)| Obstacle { can_stop: true, text: format!("{name} cannot migrate") })
+            .map(|(name, _)| Obstacle {
+                resource: name.clone(),
+                can_stop: true,
+                text: format!("{name} cannot migrate"),
+            })
             .collect())
+    }
+
+    fn started(&mut self) -> Result<BTreeSet<(String, String)>, Infallible> {
+        let started = self.vms.iter().filter(|(_, vm)| !vm.has_migrated);
+        Ok(started.map(|(name, vm)| (name.clone(), vm.host.clone())).collect())
     }
 
     fn live_moves(&mut self, wanted: &[(String, String)]) -> Result<Vec<(String, String)>, Infallible> {
