@@ -10,7 +10,7 @@ use std::process::Command;
 
 use hafen_cib::{Document, Element};
 use hafen_hypervisor::files::real;
-use hafen_hypervisor::libvirt::virsh;
+use hafen_hypervisor::libvirt::virsh_output;
 use hafen_hypervisor::{images, program};
 use hafen_operations::hypervisor::{HostSupport, INCOMPATIBLE_CPU, Part};
 use hafen_vm_config::{XlConfig, format_mib};
@@ -28,78 +28,107 @@ const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
 /// Checks one requirement. `all` has every requirement of the same request.
+///
+/// The outer error means that the check could not be made. It fails the request, since a VM is banned or restarted for a lack.
 pub(crate) fn offer(
     need: &Requirement,
     all: &[Requirement],
     marks: &[String],
     files: &Files,
-) -> Result<HostSupport, String> {
-    let lists =
-        |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
+) -> Result<Result<HostSupport, String>, String> {
+    let lists = |words: &[&str], is_it: &dyn Fn(&str) -> bool| {
+        virsh(words).map(|list| list.unwrap_or_default().lines().any(is_it))
+    };
     let (is_met, otherwise) = match need {
         Requirement::Path(role, path) => {
             let is_qcow = all.contains(&Requirement::Qcow(path.clone()));
-            return super::volumes::offer(path)
-                .unwrap_or_else(|| of_path(*role, path, is_qcow, marks, files));
+            return Ok(
+                super::volumes::offer(path).unwrap_or_else(|| of_path(*role, path, is_qcow, marks, files))
+            );
         }
-        Requirement::HostCpu => return Ok(hardware::cpu_offer()),
+        Requirement::HostCpu => return Ok(Ok(hardware::cpu_offer())),
         Requirement::Device(_) | Requirement::Qcow(_) => (true, ""),
         Requirement::Bridge(name) => (has_link(name), MISSING),
-        Requirement::DefaultBridge => return default_bridge(),
+        Requirement::DefaultBridge => return Ok(default_bridge()),
         Requirement::Network(name) => {
-            (lists(&["net-list", "--name"], &|line| line.trim() == name), "is not running")
+            (lists(&["net-list", "--name"], &|line| line.trim() == name)?, "is not running")
         }
         Requirement::Secret(key) => (
             lists(&["secret-list"], &|line| {
                 line.starts_with(&format!(" {key} ")) || line.trim_end().ends_with(key)
-            }),
+            })?,
             MISSING,
         ),
         Requirement::Filter(name) => {
-            (lists(&["nwfilter-list"], &|line| line.split_whitespace().nth(1) == Some(name)), MISSING)
+            (lists(&["nwfilter-list"], &|line| line.split_whitespace().nth(1) == Some(name))?, MISSING)
         }
         Requirement::Machine(kind, arch, machine) => {
-            (capabilities(kind, Some(arch), Some(machine)).is_some(), "is not available")
+            (capabilities(kind, Some(arch), Some(machine))?.is_some(), "is not available")
         }
         Requirement::Firmware { kind, arch, machine, is_secure } => (
-            capabilities(kind, arch.as_ref(), machine.as_ref())
+            capabilities(kind, arch.as_ref(), machine.as_ref())?
                 .is_some_and(|all| has_uefi(all.root(), *is_secure)),
             MISSING,
         ),
         Requirement::Cpu(kind, xml) => {
             let file = TemporaryFile::with(xml)?;
             let words = ["hypervisor-cpu-compare", "--error", "--virttype", kind, &file.0.to_string_lossy()];
-            match virsh(&words) {
-                Ok(_) => (true, ""),
-                // Retry, to distinguish an incompatible CPU from a brief outage of libvirtd.
-                Err(_) if capabilities(kind, None, None).is_some() => {
-                    (virsh(&words).is_ok(), INCOMPATIBLE_CPU)
-                }
-                Err(_) => (false, "cannot be checked by libvirt"),
+            match virsh(&words)? {
+                Some(_) => (true, ""),
+                None if capabilities(kind, None, None)?.is_some() => (false, INCOMPATIBLE_CPU),
+                None => (false, "cannot be checked by libvirt"),
             }
         }
         Requirement::Address(address) => (UdpSocket::bind((address.as_str(), 0)).is_ok(), MISSING),
         Requirement::HugePages(size_kib, mib) => {
             let reserved = hardware::huge_pages_mib(*size_kib);
             let lack = || format!("has {}, and the VM needs {}", format_mib(reserved), format_mib(*mib));
-            return (reserved >= *mib).then(HostSupport::default).ok_or_else(lack);
+            return Ok((reserved >= *mib).then(HostSupport::default).ok_or_else(lack));
         }
         Requirement::CpuNumber(number) => (hardware::has_cpu(*number)?, MISSING),
         Requirement::NumaNode(number) => (hardware::has_numa_node(*number)?, MISSING),
         Requirement::Program(name) => {
             (PROGRAM_FOLDERS.iter().any(|folder| Path::new(folder).join(name).exists()), MISSING)
         }
-        Requirement::TpmMigration => {
-            let answer =
-                program::run(Command::new("swtpm").args(["socket", "--print-capabilities"]), deadline());
-            (
-                answer.is_ok_and(|list| list.contains("\"cmdarg-migration\"")),
-                "cannot hand over a TPM in a live migration",
-            )
-        }
+        Requirement::TpmMigration => (can_migrate_tpm()?, "cannot hand over a TPM in a live migration"),
         Requirement::XenHvm => (crate::xl::facts()?.is_some_and(|facts| facts.has_hardware), MISSING),
     };
-    if is_met { Ok(HostSupport::default()) } else { Err(otherwise.to_owned()) }
+    Ok(if is_met { Ok(HostSupport::default()) } else { Err(otherwise.to_owned()) })
+}
+
+/// Returns a program's output, or `None` if it refuses or is not installed. Anything else, such as a timeout, is an error.
+fn answer(name: &str, output: io::Result<String>) -> Result<Option<String>, String> {
+    match output {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if matches!(error.kind(), io::ErrorKind::Other | io::ErrorKind::NotFound) => Ok(None),
+        Err(error) => Err(format!("{name} has failed ({error})")),
+    }
+}
+
+fn can_migrate_tpm() -> Result<bool, String> {
+    let output = program::output(Command::new("swtpm").args(["socket", "--print-capabilities"]), deadline());
+    Ok(answer("swtpm", output)?.is_some_and(|list| list.contains("\"cmdarg-migration\"")))
+}
+
+fn virsh(words: &[&str]) -> Result<Option<String>, String> {
+    ask_libvirt(words, virsh_output)
+}
+
+/// Returns virsh's output, or `None` if libvirt refuses. An outage of libvirtd has the same exit status, so a refusal counts only
+/// if it comes twice, and libvirtd answers after each.
+fn ask_libvirt(
+    words: &[&str],
+    mut run: impl FnMut(&[&str]) -> io::Result<String>,
+) -> Result<Option<String>, String> {
+    for _ in 0..2 {
+        if let Some(text) = answer("virsh", run(words))? {
+            return Ok(Some(text));
+        }
+        if let Some(error) = run(&["uri"]).err().filter(|error| error.kind() != io::ErrorKind::NotFound) {
+            return Err(format!("libvirt does not answer ({error})"));
+        }
+    }
+    Ok(None)
 }
 
 fn has_link(name: &str) -> bool {
@@ -117,7 +146,11 @@ fn default_bridge() -> Result<HostSupport, String> {
 }
 
 /// Returns libvirt's domain capabilities for this platform, or `None` if it is not available.
-fn capabilities(kind: &str, arch: Option<&String>, machine: Option<&String>) -> Option<Document> {
+fn capabilities(
+    kind: &str,
+    arch: Option<&String>,
+    machine: Option<&String>,
+) -> Result<Option<Document>, String> {
     let mut words = vec!["domcapabilities", "--virttype", kind];
     words.extend(
         [("--arch", arch), ("--machine", machine)]
@@ -125,7 +158,7 @@ fn capabilities(kind: &str, arch: Option<&String>, machine: Option<&String>) -> 
             .filter_map(|(flag, value)| Some([flag, value?]))
             .flatten(),
     );
-    Document::parse(&virsh(&words).ok()?).ok()
+    Ok(virsh(&words)?.and_then(|xml| Document::parse(&xml).ok()))
 }
 
 fn has_uefi(capabilities: Element<'_>, is_secure: bool) -> bool {
@@ -216,4 +249,32 @@ fn of_path(
         looks_local: !SHARED_FILE_SYSTEMS.contains(&(kind as u32)),
         ..offer
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind::{NotFound, Other, TimedOut};
+
+    use super::*;
+
+    /// Returns whether the host has the item, if that is known. Each run of virsh has the next of the results.
+    fn has(results: &[Result<(), io::ErrorKind>]) -> Option<bool> {
+        let mut results = results.iter().copied();
+        let found = ask_libvirt(&["net-list"], |_| {
+            results.next().expect("a result").map(|()| String::new()).map_err(io::Error::from)
+        });
+        found.ok().map(|list| list.is_some())
+    }
+
+    #[test]
+    fn a_host_lacks_something_only_if_libvirt_says_so() {
+        assert_eq!(has(&[Ok(())]), Some(true));
+        assert_eq!(has(&[Err(Other), Ok(()), Ok(())]), Some(true));
+        assert_eq!(has(&[Err(Other), Ok(()), Err(Other), Ok(())]), Some(false));
+        assert_eq!(has(&[Err(NotFound); 4]), Some(false));
+        assert_eq!(has(&[Err(TimedOut)]), None);
+        assert_eq!(has(&[Err(Other), Err(Other)]), None);
+        assert_eq!(has(&[Err(Other), Ok(()), Err(TimedOut)]), None);
+        assert_eq!(has(&[Err(Other), Ok(()), Err(Other), Err(Other)]), None);
+    }
 }

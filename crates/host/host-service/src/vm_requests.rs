@@ -14,7 +14,7 @@ pub(crate) fn add_to(methods: &mut Methods) {
     methods.add(|call::ListVms { files }| guests(&files));
     methods.add_with_state(|state, call::MarkPaths { needs, name }| state.files.mark(&needs, &name));
     methods.add_with_state(|state, call::CheckNeeds { needs, marks }| {
-        Ok(needs.iter().map(|need| offers::offer(need, &needs, &marks, &state.files)).collect())
+        needs.iter().map(|need| offers::offer(need, &needs, &marks, &state.files)).collect()
     });
     methods.add_with_state(|state, call::OpenConsole { resource, kind }| {
         state.console = Some(console::open(&resource, kind)?);

@@ -22,7 +22,7 @@ pub fn output(command: &mut Command, deadline: Deadline) -> io::Result<String> {
     // An `xl create` that outlived the agent could start the VM after the next stop.
     let ended = runner
         .run(command.die_with_parent(Signal::KILL))?
-        .ok_or_else(|| io::Error::other("no answer in time"))?;
+        .ok_or_else(|| io::Error::new(io::ErrorKind::TimedOut, "no answer in time"))?;
     if ended.status.success() {
         return whole(ended.stdout);
     }

@@ -11,6 +11,7 @@ pub mod state;
 pub mod wire;
 pub mod xen;
 
+use std::io;
 use std::process::Command;
 use std::time::Duration;
 
@@ -40,8 +41,13 @@ impl LibvirtDriver {
 
 /// Runs virsh. Meant for infrequent queries.
 pub fn virsh(words: &[&str]) -> Result<String, String> {
+    virsh_output(words).map_err(|error| error.to_string())
+}
+
+/// Like [`virsh`], but returns the error of [`program::output`].
+pub fn virsh_output(words: &[&str]) -> io::Result<String> {
     let driver = if is_no_xen_host() { LibvirtDriver::Qemu } else { LibvirtDriver::Xen };
-    program::run(
+    program::output(
         Command::new("virsh").env("LC_ALL", "C").args(["-q", "-c", driver.uri()]).args(words),
         Deadline::after(VIRSH_TIMEOUT),
     )
