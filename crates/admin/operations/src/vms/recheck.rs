@@ -176,6 +176,40 @@ impl PreparedChange {
     }
 }
 
+/// Returns the lines of obstacles that a host may publish in place of `old`. A new obstacle would turn a migration that is already
+/// planned into a restart that no preview has announced. Such a VM keeps its old lines, and is checked again after its move.
+fn harmless_obstacles(live: &Cib, host: &str, old: &str, mut lines: Vec<String>) -> Vec<String> {
+    let Some(state) = live.node_states().find(|state| state.attribute("uname") == Some(host)) else {
+        return lines;
+    };
+    let effects = |lines: &[String]| {
+        let mut changed = live.clone();
+        let owner = match state.child("transient_attributes") {
+            Some(attributes) => attributes.node(),
+            None => changed.document_mut().append_element(state.node(), "transient_attributes"),
+        };
+        changed.set_pair(
+            owner,
+            "instance_attributes",
+            "status-obstacles",
+            MIGRATION_OBSTACLES,
+            &lines.join("\n"),
+        );
+        preview(live, &changed, now())
+    };
+    let first = effects(&lines);
+    if !first.interrupts() {
+        return lines;
+    }
+    let is_harmed = |line: &str| {
+        let vm = line.split(' ').next();
+        first.consequences.iter().any(|one| one.interrupts && vm == Some(one.subject.as_str()))
+    };
+    lines.retain(|line| !is_harmed(line.as_str()));
+    lines.extend(old.lines().filter(|&line| is_harmed(line)).map(str::to_owned));
+    if effects(&lines).interrupts() { old.lines().map(str::to_owned).collect() } else { lines }
+}
+
 impl Cluster {
     /// Checks all VMs on all hosts that reply, and updates their constraints, their migration obstacles and the sizes. Returns
     /// whether a host is banned for lacking something, which can change at any time.
@@ -239,7 +273,11 @@ impl Cluster {
         let mut troubles: Vec<String> = troubles.iter().take(TROUBLES_MAXIMUM).map(one_line).collect();
         let hosts = self.running()?.status()?.hosts;
         for host in hosts.iter().filter(|host| change.hosts.all.iter().any(|one| one.name() == host.name)) {
-            let own = obstacles.get(host.name.as_str()).cloned().unwrap_or_default();
+            let mut own = obstacles.get(host.name.as_str()).cloned().unwrap_or_default();
+            let old = host.attributes.get(MIGRATION_OBSTACLES).map_or("", String::as_str);
+            if own.iter().any(|line| old.lines().all(|known| known != line.as_str())) {
+                own = harmless_obstacles(&self.cib(true)?, &host.name, old, own);
+            }
             for (name, lines) in [(MIGRATION_OBSTACLES, own), (VM_TROUBLES, std::mem::take(&mut troubles))] {
                 let value = Some(lines.join("\n")).filter(|text| !text.is_empty());
                 if value.as_ref() != host.attributes.get(name) {
@@ -262,5 +300,47 @@ impl Cluster {
             return Ok(());
         }
         self.record(|cib| merged(base, work, cib).map_err(Failure::Conflicts))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a cluster whose VMs `db` and `web` run on the host `a`.
+    fn cluster(constraints: &str) -> Cib {
+        let agent = r#"class="ocf" provider="hafen" type="qemu""#;
+        let state = |id: u8, name: &str, operation: &str, rc: u8| {
+            let history = ["db", "web"].map(|vm| {
+                format!(
+                    r#"<lrm_resource id="{vm}" {agent}><lrm_rsc_op id="{vm}_last_0" operation="{operation}" call-id="2" rc-code="{rc}"
+                    op-status="0" interval="0" transition-key="1:1:{rc}:00000000-0000-0000-0000-000000000001"/></lrm_resource>"#
+                )
+            });
+            format!(
+                r#"<node_state id="{id}" uname="{name}" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="{id}">
+                <lrm_resources>{}</lrm_resources></lrm></node_state>"#,
+                history.concat()
+            )
+        };
+        let xml = format!(
+            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1" dc-uuid="1"><configuration>
+            <crm_config><cluster_property_set id="o"><nvpair id="o1" name="stonith-enabled" value="false"/></cluster_property_set></crm_config>
+            <nodes><node id="1" uname="a"/><node id="2" uname="b"/></nodes>
+            <resources><primitive id="db" {agent}/><primitive id="web" {agent}/></resources><constraints>{constraints}</constraints>
+            <rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="resource-stickiness" value="100"/>
+            <nvpair id="d2" name="allow-migrate" value="true"/></meta_attributes></rsc_defaults></configuration><status>{}{}</status></cib>"#,
+            state(1, "a", "start", 0),
+            state(2, "b", "monitor", 7)
+        );
+        Cib::parse(&xml).expect("a CIB")
+    }
+
+    #[test]
+    fn a_new_obstacle_does_not_turn_a_planned_migration_into_a_restart() {
+        let lines = vec!["db b it lacks avx2".to_owned(), "web b it lacks avx2".to_owned()];
+        assert_eq!(harmless_obstacles(&cluster(""), "a", "", lines.clone()), lines);
+        let leaving = cluster(r#"<rsc_location id="away" rsc="db" node="a" score="-INFINITY"/>"#);
+        assert_eq!(harmless_obstacles(&leaving, "a", "", lines), ["web b it lacks avx2"]);
     }
 }
