@@ -29,7 +29,8 @@ pub(super) fn run(command: LinkCommand) -> anyhow::Result<ExitCode> {
             print_notes(&hafen_libvirt_setup::refresh_all(&host));
             match removed {
                 Some(link) => {
-                    outln!("Link {link} is removed on all hosts. Its addresses are no longer needed.")
+                    outln!("Link {link} is removed on all hosts.");
+                    outln!("Where the DLM runs, keep the link's address until the DLM has restarted.");
                 }
                 None => outln!("The cluster has no link {text}."),
             }

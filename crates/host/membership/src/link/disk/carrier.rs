@@ -15,6 +15,7 @@ use std::time::{Duration, Instant};
 use hafen_sys::{SharedDisk, spawn_isolated};
 use hafen_system::corosync_conf::{CorosyncConf, DiskLink};
 use hafen_system::host::parse_conf;
+use hafen_system::surroundings::processes_named;
 use hafen_system::{Host, HostError, Paths, corosync_links, inspect, services};
 
 use super::outbox::{self, Packet, Reader, Writer};
@@ -87,9 +88,16 @@ fn has_interface(paths: &Paths) -> bool {
     paths.at("/sys/class/net").join(INTERFACE).exists()
 }
 
+/// Whether the interface exists, and may go once the link has. A running DLM binds each new connection to all addresses that it
+/// started with, and cannot connect if one is missing.
+fn has_removable_interface(paths: &Paths) -> bool {
+    has_interface(paths) && processes_named(paths, "dlm_controld").is_empty()
+}
+
 /// Whether no carrier runs, although there is a link, or an interface to remove.
 pub fn is_missing(paths: &Paths, conf: &CorosyncConf) -> bool {
-    (conf.disk_link().is_some() || has_interface(paths)) && lock(paths).is_ok_and(|lock| lock.is_some())
+    (conf.disk_link().is_some() || has_removable_interface(paths))
+        && lock(paths).is_ok_and(|lock| lock.is_some())
 }
 
 fn ip(line: &str) -> Result<(), HostError> {
@@ -132,7 +140,7 @@ pub fn run(host: &Host) -> Result<(), HostError> {
             thread::sleep(CHECK_INTERVAL);
         }
     }
-    if present()?.is_none() && has_interface(&host.paths) {
+    if present()?.is_none() && has_removable_interface(&host.paths) {
         ip(&format!("link del {INTERFACE}"))?;
     }
     Ok(())
@@ -239,6 +247,19 @@ mod tests {
         assert!(!Settings::is_from(0, &packet(0x45, one, [10, 0, 0, 2])));
         assert!(!Settings::is_from(0, &packet(0x60, one, other)));
         assert!(!Settings::is_from(0, &[0x45]));
+    }
+
+    #[test]
+    fn the_interface_stays_while_the_dlm_runs() {
+        let root = tempfile::tempdir().expect("a folder");
+        let paths = Paths::new(root.path());
+        for folder in ["/sys/class/net/hafen-disk", "/proc/9"] {
+            fs::create_dir_all(paths.at(folder)).expect("created");
+        }
+        assert!(has_removable_interface(&paths));
+        fs::write(paths.at("/proc/9/comm"), "dlm_controld\n").expect("written");
+        std::os::unix::fs::symlink("/usr/sbin/dlm_controld", paths.at("/proc/9/exe")).expect("linked");
+        assert!(!has_removable_interface(&paths));
     }
 
     #[test]
