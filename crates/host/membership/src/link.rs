@@ -124,7 +124,10 @@ fn stop_dlm_hint(dlm: &str, step: &str) -> String {
 
 /// Fails while the DLM runs over TCP. With a second link it needs SCTP, so the next host to start it could not talk to the others.
 fn refuse_dlm_over_tcp(host: &Host, conf: &CorosyncConf) -> Result<(), HostError> {
-    match (!conf.dlm_uses_sctp()).then(|| running_dlm(host).unwrap_or_default()).flatten() {
+    if conf.dlm_uses_sctp() {
+        return Ok(());
+    }
+    match running_dlm(host)? {
         Some(dlm) => Err(HostError::state(
             "the DLM runs over TCP, which takes only one link",
             stop_dlm_hint(&dlm, "Add the link"),
@@ -232,5 +235,17 @@ mod tests {
     /// The links of [`conf`] to the host `to`, of which those in `up` are connected.
     pub(super) fn connected(to: u32, up: &[u8]) -> Vec<LinkState> {
         [0, 1, 6, 7].map(|link| LinkState { link, to, connected: up.contains(&link) }).into()
+    }
+
+    #[test]
+    fn no_second_link_is_added_while_the_state_of_the_dlm_is_unknown() {
+        let root = tempfile::tempdir().expect("a folder");
+        let host = Host::this(hafen_system::Paths::new(root.path())).expect("a host without a daemon");
+        let mut conf = conf();
+        assert!(next_number(&host, &conf).is_ok());
+        for link in [1, 6, 7] {
+            conf.remove_link(link);
+        }
+        assert!(next_number(&host, &conf).is_err());
     }
 }
