@@ -21,6 +21,8 @@ const AGENTS: [&str; 2] = ["external/sbd", "fence_sbd"];
 const DISK_PARAMETERS: [&str; 2] = ["sbd_device", "devices"];
 const SETTINGS: [&str; 2] = ["/etc/default/sbd", "/etc/sysconfig/sbd"];
 const PID_FILE: &str = "/run/sbd.pid";
+/// The link that exists while the unit is enabled. Corosync then does not start without `sbd`.
+const ENABLED: &str = "/etc/systemd/system/corosync.service.requires/sbd.service";
 /// A marker from before `sbd` is disabled until it runs again.
 const STOPPED: &str = "/etc/hafen/sbd-stopped";
 /// The properties with which Pacemaker relies on the watchdog that `sbd` feeds.
@@ -139,10 +141,15 @@ pub(crate) fn was_stopped(host: &Host) -> bool {
     host.paths.at(STOPPED).exists()
 }
 
+fn disable(host: &Host) -> Result<(), HostError> {
+    disk::write_whole(&host.paths.at(STOPPED), b"", 0o644)?;
+    order(host, "disable", PROGRAM)
+}
+
 /// Disables `sbd` and ends it cleanly, which disarms its watchdog.
 pub(crate) fn stop(host: &Host) -> Result<(), HostError> {
     if !runs(host) {
-        return Ok(());
+        return if host.paths.at(ENABLED).is_symlink() { disable(host) } else { Ok(()) };
     }
     if let Some(obstacle) = obstacles_here(host, &Cib::new()).pop() {
         return Err(HostError::state(obstacle, ""));
@@ -158,9 +165,8 @@ pub(crate) fn stop(host: &Host) -> Result<(), HostError> {
             "Send SIGTERM to 'sbd: inquisitor', never SIGKILL, then run this command again",
         )
     })?;
-    disk::write_whole(&host.paths.at(STOPPED), b"", 0o644)?;
+    disable(host)?;
     // Corosync requires the unit, so `systemctl stop` is refused. The unit itself stops sbd with this signal.
-    order(host, "disable", PROGRAM)?;
     hafen_sys::kill_process(main, hafen_sys::Signal::TERM).map_err(HostError::system("end", PROGRAM))?;
     let (_waiting, end) = (Waiting::new("sbd to end"), Instant::now() + TIMEOUT);
     while runs(host) {

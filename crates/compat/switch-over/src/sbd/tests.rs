@@ -118,6 +118,19 @@ fn sbd_is_disabled_and_ends_cleanly_and_the_way_back_needs_it_again() {
 }
 
 #[test]
+fn sbd_is_disabled_also_if_it_has_ended_already() {
+    let fixture = Fixture::new("0", "inactive");
+    fs::remove_file(fixture.host.paths.at(format!("/proc/{}/comm", fixture.child.id()))).unwrap();
+    stop(&fixture.host).unwrap();
+    assert!(fixture.orders().is_empty() && !was_stopped(&fixture.host));
+    let link = fixture.host.paths.at(ENABLED);
+    fs::create_dir_all(link.parent().unwrap()).unwrap();
+    symlink("/lib/systemd/system/sbd.service", link).unwrap();
+    stop(&fixture.host).unwrap();
+    assert!(fixture.orders() == "disable sbd" && was_stopped(&fixture.host));
+}
+
+#[test]
 fn sbd_keeps_running_if_its_end_would_reset_the_host() {
     let fixture = Fixture::new("1", "active");
     assert!(obstacles_here(&fixture.host, &cib("", "")).concat().contains("nowayout=0"));
