@@ -20,7 +20,7 @@ pub(super) const SETTLE_TIMEOUT_MS: u64 = 120 * MINUTE_MS;
 /// How long the cluster must have been idle before a drain counts as stuck.
 const IDLE_MS: u64 = 3_000;
 /// Limit of the names in `Turn::live_vms`, in bytes of JSON. The restart of a further VM is not noticed.
-const LIVE_BYTES_MAXIMUM: usize = 8 << 10;
+const LIVE_BYTES_MAXIMUM: usize = 48 << 10;
 
 /// The inputs of one step.
 pub(super) struct Context<'a, O> {
