@@ -17,6 +17,7 @@ use crate::{Cluster, Failure, names};
 pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
+pub(crate) use drill::must_not_be_needed;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub use watchdog::{

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use hafen_api::lease::{DiskState, HostLease, LeaseStatus, Stage};
+use hafen_api::lease::{DiskState, HostLease, LeaseState, LeaseStatus, Stage};
 use hafen_api::{FenceCheck, FenceRecord, NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_cib::views::LEASE_DEVICE;
@@ -55,6 +55,21 @@ fn renewed(lease: &LeaseStatus, host: Option<&HostLease>, all_are_up: bool) -> R
     Err(format!("{fault}; see `hafen status`"))
 }
 
+/// Refuses a real drill of `host` while another host renews its lease only through its peers. That one could be reset too.
+pub(crate) fn must_not_be_needed(status: &StatusReport, host: &str) -> Result<(), Failure> {
+    let lacks_disk = |name: &str| {
+        let own = status.lease.as_ref().and_then(|lease| lease.hosts.get(name)?.as_ref());
+        own.is_some_and(|own| own.state == LeaseState::Held && own.disk != DiskState::Working)
+    };
+    match status.hosts.iter().find(|one| one.name != host && one.is_member() && lacks_disk(&one.name)) {
+        Some(other) => Err(refusal(format!(
+            "the lease disk does not work on {}, so that host could be reset without {host}. Repair the storage first",
+            other.name
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// Refuses a real drill of a host whose reset, or failure to reset, could do harm.
 fn must_be_empty(status: &StatusReport, host: &str) -> Result<(), Failure> {
     let absent: Vec<&String> =
@@ -71,7 +86,7 @@ fn must_be_empty(status: &StatusReport, host: &str) -> Result<(), Failure> {
         () if !is_standby || runs => format!(
             "if the watchdog of {host} did not fire, its VMs would run twice. First empty it with `hafen node standby {host}`"
         ),
-        () => return Ok(()),
+        () => return must_not_be_needed(status, host),
     }))
 }
 
@@ -156,7 +171,6 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
-    use hafen_api::lease::LeaseState;
     use hafen_api::{HostReport, ResourceReport};
 
     use super::*;
@@ -180,6 +194,26 @@ mod tests {
         assert!(refusal(NodeState::Online, NodeState::Online, "h3", "h2").contains("hafen node standby h2"));
         assert!(refusal(NodeState::Standby, NodeState::Offline, "h1", "h2").contains("does not run on h3"));
         assert!(refusal(NodeState::Standby, NodeState::Online, "h3", "h1").contains("on another host"));
+    }
+
+    #[test]
+    fn a_real_drill_spares_the_host_that_renews_the_lease_of_another() {
+        let is_allowed = |stalled: &str| {
+            let own = |name: &str| {
+                let disk = if name == stalled { DiskState::Stalled } else { DiskState::Working };
+                (name.to_owned(), Some(HostLease { state: LeaseState::Held, disk, ..HostLease::default() }))
+            };
+            let status = StatusReport {
+                host: "h1".into(),
+                hosts: [("h1", NodeState::Online), ("h2", NodeState::Standby)]
+                    .map(|(name, state)| HostReport { name: name.into(), state, ..HostReport::default() })
+                    .into(),
+                lease: Some(LeaseStatus { hosts: ["h1", "h2"].map(own).into(), ..LeaseStatus::default() }),
+                ..StatusReport::default()
+            };
+            must_be_empty(&status, "h2").is_ok()
+        };
+        assert_eq!(["", "h2", "h1"].map(is_allowed), [true, true, false]);
     }
 
     #[test]
