@@ -125,7 +125,8 @@ fn content(disk: &SharedDisk, is_device: bool) -> std::io::Result<DiskContent> {
         }
         Err(HeaderFault::Damaged) => DiskContent::DamagedLease,
         Err(HeaderFault::Blank)
-            if (is_device || is_all_read) && head(HEAD_BYTES)?.iter().all(|byte| *byte == 0) =>
+            if (is_device || is_all_read)
+                && head(HEAD_BYTES)?.chunks(BLOCK_BYTES).all(|block| block == [0; BLOCK_BYTES]) =>
         {
             DiskContent::Empty
         }

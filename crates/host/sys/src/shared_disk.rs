@@ -113,7 +113,7 @@ fn explained(error: io::Error) -> io::Error {
 
 /// Returns `length` zeros in `memory` that begin at a page, as direct I/O requires.
 fn aligned(memory: &mut Vec<u8>, length: usize) -> &mut [u8] {
-    memory.resize(length + DISK_BLOCK_BYTES, 0);
+    *memory = vec![0; length + DISK_BLOCK_BYTES];
     let address = memory.as_ptr().addr();
     let start = address.next_multiple_of(DISK_BLOCK_BYTES) - address;
     &mut memory[start..start + length]
