@@ -12,11 +12,16 @@ from . import control, images, releases, scenario
 from .client import ask
 from .common import SOURCES, STATE, LabError, digest, say
 from .heartbeats import PLACES, Heartbeats
+from .machine import Spec
 from .samples import Recorded
 from .scenario import TOKEN, TOKEN_PATTERN, Step
 
 STEP_LIMIT_S = float(os.environ.get("HAFEN_STEP_SECONDS", "1800"))
 DIAGNOSIS = "hafen --timeout 5 status; hafen --timeout 5 events -n 50; journalctl -n 80 -o short-monotonic"
+SAN_IS_BACK = (
+    "! grep -sv LOGGED_IN /sys/class/iscsi_session/*/state | grep . "
+    "&& ! dmsetup status --target multipath --noflush 2>/dev/null | grep ' F '"
+)
 
 
 def heartbeats(guest: str) -> Heartbeats:
@@ -124,15 +129,15 @@ class Player:
         return outputs
 
     def resume(self, stand: Path) -> None:
-        """A stand is played once, and then loaded from its snapshot."""
+        """A stand is played once, and then loaded from its snapshot. It may itself resume another."""
 
         def make(folder: Path) -> None:
             self.play(stand)
             ask(f"save {folder}")
             control.down()
 
-        kind = scenario.read(stand)[0].text.split()[2]
-        key = digest(str(images.image(self.build, kind)), stand, SOURCES / "lab/machine.py")
+        image = images.image(self.build, scenario.image_kind(stand))
+        key = digest(str(image), stand, *scenario.stands(stand), SOURCES / "lab/machine.py")
         snapshot = images.cached(f"debian{self.build.debian}/stand-{stand.name}", key, make)
         self.began = self.mark = time.monotonic()
         control.load(snapshot, stays=self.stays)
@@ -141,6 +146,9 @@ class Player:
             control.execute(host, "true", STEP_LIMIT_S)
         for host in ask("hosts").split():
             control.execute(host, f"date -s @{time.time():.3f}", STEP_LIMIT_S)
+        # tgt is not in the snapshot. The hosts find their connections reset, and log in again.
+        if Spec.read(STATE).san:
+            self.command(ask("hosts").split(), SAN_IS_BACK, Step(0, SAN_IS_BACK), repeats=True)
 
     def new_fencings(self) -> list[str]:
         fencings = [line for line in ask("journal").splitlines() if " off " in line and not line.endswith(" lab")]

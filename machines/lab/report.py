@@ -34,7 +34,7 @@ def run_all(build: Build, scenarios: list[Path], *, keep: bool, resume: bool, jo
     waiting, lock = iter(list(outcomes)), threading.Lock()
 
     def run_one(folder: Path, lab: Path) -> Outcome:
-        record, key = REPORT / f"{folder.name}.passed", digest(tested, folder, *scenario.stands(folder))
+        record, key = REPORT / f"{folder.name}.passed", digest(tested, folder, *scenario.stands(folder / "steps"))
         if resume and (outcome := passed_before(record, key)):
             say(f"== {folder.name} has passed before")
             return outcome

@@ -78,10 +78,23 @@ def read(file: Path) -> list[Step]:
     return parse(file.read_text(encoding="utf-8-sig", errors="replace"))
 
 
-def stands(folder: Path) -> list[Path]:
-    """The files whose snapshots a scenario loads."""
-    text = (folder / "steps").read_text(encoding="utf-8-sig", errors="replace")
-    return [STANDS / name for name in re.findall(r"^\s*resume\s+(\S+)", text, re.MULTILINE)]
+def stands(file: Path) -> list[Path]:
+    """The stands that a scenario or a stand resumes, and those that they build on."""
+    found = [file]
+    for one in found:
+        text = one.read_text(encoding="utf-8-sig", errors="replace") if one.is_file() else ""
+        resumed = dict.fromkeys(STANDS / name for name in re.findall(r"^\s*resume\s+(\S+)", text, re.MULTILINE))
+        found.extend([stand for stand in resumed if stand not in found])
+    return found[1:]
+
+
+def image_kind(stand: Path) -> str:
+    """The kind of image that the lowest stand below this one boots."""
+    match read([stand, *stands(stand)][-1])[0].text.split():
+        case ["machines", _, kind, *_]:
+            return kind
+        case _:
+            raise LabError(f"{stand} must begin with 'machines', or resume a stand that does")
 
 
 def purpose(file: Path) -> str:

@@ -74,6 +74,16 @@ class Steps(unittest.TestCase):
             with self.assertRaisesRegex(LabError, "line 2"):
                 scenario.parse(text)
 
+    def test_stands_build_on_each_other(self):
+        top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.object(scenario, "STANDS", top))
+        for name, text in {"a": "machines 2 site", "b": "resume a", "c": "# Top.\nresume b", "d": "resume d"}.items():
+            (top / name).write_text(text)
+        self.assertEqual(scenario.stands(top / "c"), [top / "b", top / "a"])
+        self.assertEqual([scenario.image_kind(top / name) for name in "abc"], ["site"] * 3)
+        with self.assertRaisesRegex(LabError, "must begin"):
+            scenario.image_kind(top / "d")
+
 
 class Report(unittest.TestCase):
     def setUp(self):
