@@ -115,7 +115,9 @@ impl Lease {
     /// Creates the lease of a starting executor. `saved` is the last [`Output::Save`] of this boot. Without it, the lease does
     /// nothing until it gets an order.
     pub fn new(saved: Option<Saved>, now_ms: u64) -> Self {
-        let state = saved.unwrap_or_default();
+        // A released lease binds nobody, as after a boot. The host may have been removed since, and its slot be another's.
+        let matters = |saved: &Saved| saved.order.leave != Some(Leave::Released) || saved.reset.is_some();
+        let state = saved.filter(matters).unwrap_or_default();
         Self {
             saved: state.clone(),
             is_unsaved: false,
@@ -158,9 +160,17 @@ impl Lease {
     /// Applies the daemon's order.
     pub fn order(&mut self, mut order: Order, now_ms: u64) {
         self.advance(now_ms);
+        // The settings may be those of a cluster that this host has left. Their disk must not be written again.
+        let is_former = self.state.order.host != order.host
+            || self.state.order.leave == Some(Leave::Released) && order.leave.is_none();
+        let in_use = self.settings().filter(|_| !is_former).map(|settings| settings.activation);
         match std::mem::take(&mut order.setup) {
+            Setup::Keep if is_former => {
+                self.switch_off();
+                self.disk.is_closed = true;
+            }
             Setup::Keep => {}
-            Setup::Start(new) if self.settings().is_some_and(|old| old.activation != new.activation) => {}
+            Setup::Start(new) if in_use.is_some_and(|activation| activation != new.activation) => {}
             Setup::Start(settings) | Setup::Use(settings) => self.use_settings(settings),
             Setup::Off => self.switch_off(),
         }

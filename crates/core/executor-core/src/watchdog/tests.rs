@@ -1,5 +1,5 @@
 use hafen_lease::disk::{Copies, Reading, SlotCopy};
-use hafen_lease::{Key, Order, Output, Saved, Settings, Setup, Timings};
+use hafen_lease::{Key, Leave, Order, Output, Saved, Settings, Setup, Timings};
 
 use super::*;
 
@@ -99,6 +99,25 @@ fn the_lease_alone_needs_no_daemon_and_ends_with_a_disarmed_watchdog() {
     executor.order(Setup::Off);
     executor.run(1_000);
     assert_eq!(executor.commands.last().map(|(_, command)| *command), Some(WatchdogCommand::Disarm));
+}
+
+#[test]
+fn a_host_that_joins_another_cluster_leaves_the_former_lease_disk_alone() {
+    for (host, restarts) in [(1, true), (1, false), (2, true), (2, false)] {
+        let mut executor = Executor::holding(0);
+        let order = Order { host: 1, hosts: [1, 2].into(), runs_nothing: true, ..Order::default() };
+        executor.lease.order(Order { leave: Some(Leave::Released), ..order.clone() }, executor.now_ms);
+        executor.run(2_000);
+        let slot = executor.slot.clone();
+        if restarts {
+            executor.restart();
+            executor.run(2_000);
+        }
+        executor.lease.order(Order { host, ..order }, executor.now_ms);
+        executor.run(5_000);
+        assert_eq!(executor.slot, slot);
+        assert!(!executor.lease.is_on());
+    }
 }
 
 #[test]

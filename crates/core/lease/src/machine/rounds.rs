@@ -53,7 +53,7 @@ pub(super) struct Disk {
     pub(super) twin_until_ms: u64,
     pub(super) has_written_leave: bool,
     /// Whether a lease that is off has tried its last write.
-    is_closed: bool,
+    pub(super) is_closed: bool,
 }
 
 impl Disk {
