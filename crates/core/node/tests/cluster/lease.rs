@@ -197,6 +197,20 @@ fn a_new_host_suspends_the_lease_only_if_a_member_lacks_the_disk() {
 }
 
 #[test]
+fn a_host_without_the_disk_is_freed_if_its_peer_knows_no_lease() {
+    let mut world = active();
+    let before = activation(&world, 1);
+    report(&mut world, 1, LeaseState::Held, |report| report.own.disk = DiskState::Stalled);
+    report(&mut world, 1, LeaseState::Held, |_| ());
+    world.input(HostId(2), Input::Lease(None));
+    world.pass(1_000);
+    assert_eq!(activation(&world, 1), before);
+    report(&mut world, 1, LeaseState::Held, |report| report.own.disk = DiskState::Stalled);
+    let is_free = |world: &World| matches!(&order(world, 1).setup, Setup::Use(settings) if !settings.counts);
+    world.until("the lease no longer counts", is_free);
+}
+
+#[test]
 fn a_vm_migrates_only_to_a_host_with_a_lease() {
     let mut world = active();
     let (source, value) = (running_on(&world, "vm1")[0], Some("true".to_owned()));

@@ -125,6 +125,7 @@ impl Node {
             Some(_) if self.would_shutdown_reset_a_host() || self.would_host_change_strand_a_host() => {
                 Some(LeaseActivation::Suspended)
             }
+            Some(_) if self.would_earlier_release_reset_a_host() => Some(LeaseActivation::Suspended),
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }
@@ -165,6 +166,15 @@ impl Node {
     fn would_host_change_strand_a_host(&self) -> bool {
         self.next_host_change().is_some()
             && self.replica.hosts.values().any(|record| is_member(record) && self.lives_on_answers(record))
+    }
+
+    /// Whether a host has neither the disk nor enough answers, while a member knows no lease and so answers nobody.
+    fn would_earlier_release_reset_a_host(&self) -> bool {
+        let members = || self.replica.hosts.values().filter(|record| is_member(record));
+        let expires = |record: &HostRecord| {
+            self.lives_on_answers(record) && self.lease_of(record).is_some_and(|lease| !lease.network)
+        };
+        members().any(expires) && members().any(|record| reported_by(record).is_none())
     }
 
     /// Whether a host that leaves must wait until the suspension of the lease is committed.
