@@ -13,6 +13,9 @@ use crate::state::{AgentRun, JournalState};
 const TERMINATE_GRACE: Duration = Duration::from_secs(2);
 /// How long the executor waits for processes to end after SIGKILL, before it continues anyway.
 const KILL_WAIT: Duration = Duration::from_secs(10);
+/// The same if only recurring monitors ran, which change nothing. The daemon's permission to feed the watchdog runs out
+/// meanwhile.
+const MONITOR_KILL_WAIT: Duration = Duration::from_secs(1);
 /// The polling interval for those waits.
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -33,7 +36,7 @@ fn is_left(run: &AgentRun) -> io::Result<bool> {
 /// end in time. Processes in sessions or groups of their own survive: they are the resources that the agents started.
 pub fn end_left_processes(state: &JournalState) -> io::Result<Vec<u32>> {
     let mut left: Vec<AgentRun> = state.runs.values().copied().collect();
-    for (signal, timeout) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, KILL_WAIT)] {
+    for (signal, timeout) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, kill_wait(state))] {
         left = still_left(left)?;
         for run in &left {
             // The group may have just ended.
@@ -48,6 +51,11 @@ pub fn end_left_processes(state: &JournalState) -> io::Result<Vec<u32>> {
     Ok(left.into_iter().map(|run| run.pid).collect())
 }
 
+fn kill_wait(state: &JournalState) -> Duration {
+    let recurs = |run: &AgentRun| state.operations.get(&run.call_id).is_some_and(|one| one.interval_ms > 0);
+    if state.runs.values().all(recurs) { MONITOR_KILL_WAIT } else { KILL_WAIT }
+}
+
 fn still_left(runs: Vec<AgentRun>) -> io::Result<Vec<AgentRun>> {
     let mut left = Vec::new();
     for run in runs {
@@ -56,4 +64,36 @@ fn still_left(runs: Vec<AgentRun>) -> io::Result<Vec<AgentRun>> {
         }
     }
     Ok(left)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::wire::Operation;
+
+    #[test]
+    fn only_recurring_monitors_get_the_short_wait() {
+        let mut state = JournalState::default();
+        for (call_id, task, interval_ms, wait) in
+            [(1, "monitor", 10_000, MONITOR_KILL_WAIT), (2, "start", 0, KILL_WAIT)]
+        {
+            let operation = Operation {
+                resource: "vm1".to_owned(),
+                agent: "ocf:heartbeat:Dummy".parse().expect("a name"),
+                task: task.into(),
+                interval_ms,
+                timeout_ms: 20_000,
+                start_delay_ms: 0,
+                parameters: BTreeMap::new(),
+                meta: BTreeMap::new(),
+                transition_key: String::new(),
+                user_data: String::new(),
+            };
+            state.operations.insert(call_id, operation);
+            state.runs.insert(call_id, AgentRun { call_id, pid: 0, start_time_ticks: 0 });
+            assert_eq!(kill_wait(&state), wait);
+        }
+    }
 }
