@@ -124,19 +124,25 @@ impl Node {
     }
 
     /// Removes the stops of healthy resources that fare better in `baseline`, with all that follows them. What they depend on
-    /// stays with them. A host that shuts down waits at most `patience_ms`, and not beyond `drain-timeout`.
+    /// stays with them. A host that shuts down waits at most `patience_ms`, and not beyond `drain-timeout`. So does the start of a
+    /// resource that is down. A fencing, a requested stop and the restart of a failed resource do not wait.
     pub(crate) fn hold_avoidable_stops(&self, plan: &mut Plan, baseline: &Plan, patience_ms: u64) {
+        // Otherwise every start on a host would follow every stop there.
+        self.skip_waits_for_room(plan);
         let dependencies = Dependencies::of(self.replica.cib(), self.replica.properties());
         let whole: &Plan = plan;
         let runs =
             |one: &Action| self.is_healthy(one) || subject(one).is_some_and(|(id, _)| self.runs_excused(id));
         let leaving: Vec<&Action> =
             whole.actions.iter().filter(|one| takes_down(one.task()) && runs(one)).collect();
+        let (urgent, awaited) = self.needed_by_others(whole, baseline, &leaving);
+        let leaving: Vec<&Action> = leaving.into_iter().filter(|one| !urgent.contains(&one.id)).collect();
         let (mut waiting, mut recheck_after) = (BTreeSet::new(), whole.recheck_after);
         for &action in &leaving {
             let Some((resource, _)) = subject(action) else { continue };
             let host = node_of(action).and_then(|name| self.replica.host_by_name(name));
-            let left_ms = host.and_then(|host| self.drain_left_ms(host)).map(|ms| ms.min(patience_ms));
+            let drain_ms = host.and_then(|host| self.drain_left_ms(host)).map(|ms| ms.min(patience_ms));
+            let left_ms = drain_ms.or(awaited.contains(&action.id).then_some(patience_ms));
             if left_ms == Some(0) || interruption(whole, action) <= interruption(baseline, action) {
                 continue;
             }
@@ -156,6 +162,38 @@ impl Node {
             remove(plan, &held);
             plan.recheck_after = recheck_after;
         }
+    }
+
+    /// Returns the actions that a fencing, a requested stop or the restart of a failed resource needs, and those that the start of
+    /// a resource that is down needs. `leaving` are the actions that take running resources down.
+    fn needed_by_others(
+        &self,
+        plan: &Plan,
+        baseline: &Plan,
+        leaving: &[&Action],
+    ) -> (BTreeSet<u32>, BTreeSet<u32>) {
+        let running: BTreeSet<(&str, &str)> = leaving.iter().copied().filter_map(subject).collect();
+        let stops = plan.actions.iter().filter(|one| *one.task() == OperationName::Stop);
+        let stopping: BTreeSet<(&str, &str)> = stops.filter_map(subject).collect();
+        let starts = baseline.actions.iter().filter(|one| *one.task() == OperationName::Start);
+        let starting: BTreeSet<&str> = starts.filter_map(subject).map(|(id, _)| id).collect();
+        let is_disabled = |id: &str| {
+            let role = self.replica.cib().resource(id).and_then(|one| one.meta("target-role"));
+            role.is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
+        };
+        let (mut urgent, mut awaited) = (Vec::new(), Vec::new());
+        for action in &plan.actions {
+            match (action.task(), subject(action)) {
+                _ if matches!(action.kind, ActionKind::Fence { .. }) => urgent.push(action.id),
+                (OperationName::Stop, Some((id, _))) if is_disabled(id) => urgent.push(action.id),
+                (OperationName::Start, Some(own)) if !running.contains(&own) && starting.contains(own.0) => {
+                    let goals = if stopping.contains(&own) { &mut urgent } else { &mut awaited };
+                    goals.push(action.id);
+                }
+                _ => {}
+            }
+        }
+        (with_inputs(plan, urgent), with_inputs(plan, awaited))
     }
 
     /// The nodes on which nothing may begin: those that are being fenced, and remote nodes whose connection or VM is busy.

@@ -80,3 +80,28 @@ fn a_ban_from_an_uninvolved_host_does_not_interrupt_ordered_migrations() {
     site.stall(&[3]);
     site.assert_drained_live();
 }
+
+#[test]
+fn a_vm_that_waits_for_a_target_does_not_delay_a_requested_stop() {
+    let mut site = Site::with(3, "", r#"<rsc_order id="web-first" first="web" then="db" kind="Optional"/>"#);
+    site.stall(&[2, 3]);
+    let xml = r#"<rsc_location id="leave" rsc="db" node="host1" score="-INFINITY"/>"#.to_owned();
+    site.change(Edit::Put { section: "constraints".into(), xml });
+    site.assert_nothing_done();
+    site.set_meta("web", "target-role", Some("Stopped"));
+    site.until(10, |site| site.host_of("web") == 0);
+}
+
+#[test]
+fn a_vm_without_a_target_does_not_delay_the_recovery_of_what_it_depends_on() {
+    let address = r#"<primitive id="address" class="ocf" provider="test" type="service"><meta_attributes id="address-meta">
+<nvpair id="address-once" name="migration-threshold" value="1"/></meta_attributes>
+<operations><op id="address-monitor" name="monitor" interval="10s"/></operations></primitive>"#;
+    let constraints = r#"<rsc_location id="address-at" rsc="address" node="host1" score="100"/>
+<rsc_colocation id="with-address" rsc="db" with-rsc="address" score="INFINITY"/>
+<rsc_order id="address-first" first="address" then="db"/>"#;
+    let mut site = Site::with(3, address, constraints);
+    site.stall(&[2, 3]);
+    site.world.monitor_finds(1, "address_monitor_10000", 1);
+    site.until(10, |site| site.host_of("address") > 1);
+}
