@@ -130,8 +130,7 @@ impl Bridge {
         } else {
             Some(device.clone())
         };
-        let found =
-            name.as_ref().and_then(|name| Interface::read(Path::new(INTERFACES), name, vlan.is_some()));
+        let found = name.as_ref().and_then(|name| Interface::read(Path::new(INTERFACES), name));
         let before = self.interface.take().map(|(_, interface)| interface.index);
         if before != found.as_ref().map(|interface| interface.index) {
             (self.hosts, self.gateway, self.had_uplink) = (None, None, false);

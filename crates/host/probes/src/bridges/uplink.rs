@@ -16,18 +16,18 @@ pub(super) struct Interface {
     pub(super) mac: [u8; 6],
     pub(super) uplink: Uplink,
     /// Whether the host's own frames may fail to pass although those of VMs do. A bridge that filters VLANs needs the host as a
-    /// member of the VLAN, and sysfs does not show the ports of Open vSwitch.
+    /// member of the VLAN, even of the untagged one, and sysfs does not show the ports of Open vSwitch.
     pub(super) may_drop_frames: bool,
 }
 
 impl Interface {
     /// Reads an interface below the folder `all`. Returns `None` if there is none of that name.
-    pub(super) fn read(all: &Path, name: &str, is_tagged: bool) -> Option<Self> {
+    pub(super) fn read(all: &Path, name: &str) -> Option<Self> {
         let folder = all.join(name);
         let index = text(folder.join("ifindex")).parse().ok()?;
         let filters = text(folder.join("bridge/vlan_filtering"));
         let (uplink, may_drop_frames) = if folder.join("brif").exists() {
-            (of_bridge(all, &folder), is_tagged && filters == "1")
+            (of_bridge(all, &folder), filters == "1")
         } else {
             let is_wired = entries(&folder)
                 .iter()
@@ -69,5 +69,26 @@ fn of_bridge(all: &Path, bridge: &Path) -> Uplink {
         _ if uplinks.is_empty() => Uplink::None,
         true if flags & IS_UP != 0 => Uplink::Up,
         _ => Uplink::Down,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_bridge_that_filters_vlans_may_drop_the_frames_of_its_host() {
+        let all = tempfile::tempdir().expect("a folder");
+        let bridge = all.path().join("br0");
+        for folder in ["brif", "bridge"] {
+            fs::create_dir_all(bridge.join(folder)).expect("created");
+        }
+        fs::write(bridge.join("ifindex"), "7").expect("written");
+        for (filters, may_drop) in [("0", false), ("1", true)] {
+            fs::write(bridge.join("bridge/vlan_filtering"), filters).expect("written");
+            assert_eq!(Interface::read(all.path(), "br0").map(|one| one.may_drop_frames), Some(may_drop));
+        }
     }
 }
