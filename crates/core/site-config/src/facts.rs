@@ -25,7 +25,7 @@ pub type Files = BTreeMap<String, String>;
 
 /// The version of the planning rules. It rises whenever the same site file leads to different steps. The requesting host and the
 /// executing host must compute the same plan, so they use the lower of their levels.
-pub const LEVEL: u32 = 1;
+pub const LEVEL: u32 = 2;
 
 /// The current state of a host's network and storage. New fields need defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,7 +37,7 @@ pub struct SiteFacts {
     /// The host's address on each main link of the cluster.
     pub cluster: Vec<IpAddr>,
     pub manager: NetworkService,
-    /// The configuration files of the network manager, multipath and LVM.
+    /// The configuration files of the network manager, open-iscsi, multipath and LVM.
     pub files: Files,
     /// The passwords on the host, by the paths of their files.
     pub passwords: BTreeMap<String, String>,

@@ -7,6 +7,46 @@ use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
 use crate::{FileChange, Iscsi, Portal, Site, SiteFindings, Work, WorkCommand, WorkStep};
 
+/// The paths and contents of the unit that repeats the logins of a boot, and of the drop-in that starts it.
+///
+/// open-iscsi gives up its first login after two minutes. It must not try for longer, because Hafen starts after it, and one dead
+/// portal would keep the host out of the cluster. Each record has its own loop, since `iscsiadm` returns only its first error.
+pub const RETRY_FILES: [(&str, &str); 2] = [
+    ("/etc/systemd/system/hafen-iscsi-login.service", RETRY_UNIT),
+    ("/etc/systemd/system/open-iscsi.service.d/hafen.conf", "[Unit]\nWants=hafen-iscsi-login.service\n"),
+];
+
+const RETRY_UNIT: &str = r#"[Unit]
+Description=Repeat the iSCSI logins that failed at boot
+After=iscsid.service open-iscsi.service
+
+[Service]
+Type=exec
+# The status is 15 if the session exists, and 21 if the record is gone.
+ExecStart=/bin/sh -c 'log_in() { \
+    while iscsiadm "$$@" | grep -q "startup = automatic"; do \
+        iscsiadm "$$@" -l; case $$? in 0|15|21) break;; esac; sleep 10; \
+    done; }; \
+    iscsiadm -m node | { while IFS=", " read -r portal group target; do log_in -m node -T "$$target" -p "$$portal" & done; wait; }'
+"#;
+
+/// Plans [`RETRY_FILES`], which a host needs if it logs in to a SAN at boot. They take effect at the next boot.
+pub(crate) fn retry_at_boot(site: &Site, facts: &SiteFacts, work: &mut Work) {
+    if facts.level < 2 {
+        return;
+    }
+    let is_needed = site.iscsi.keys().any(|name| site.own_san().is_none_or(|(own, _)| own != name));
+    for (path, body) in RETRY_FILES {
+        if let Some(file) = FileChange::of_own(&facts.files, path, is_needed.then_some(body)) {
+            work.reasons.push(match file.before {
+                None => format!("{path} is missing, so a login that fails at boot is not repeated"),
+                Some(_) => format!("{path} differs from the site file"),
+            });
+            work.write(file);
+        }
+    }
+}
+
 /// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
 pub(crate) fn targets(san: &Iscsi, facts: &SiteFacts) -> BTreeSet<String> {
     if let Some(target) = &san.target {

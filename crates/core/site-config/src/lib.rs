@@ -38,6 +38,7 @@ pub use finding::{SiteFinding, SiteFindings};
 pub use health::{Space, check, troubles};
 pub use interfaces::{Interface, InterfaceKind, Interfaces};
 pub use inventory::{InventoryReader, health_inventory};
+pub use iscsi::RETRY_FILES as ISCSI_RETRY_FILES;
 pub use model::{Iscsi, Lun, Pool, PoolKind, ServedLun, Site};
 pub use multipath::{CONF as MULTIPATH_CONF, OWN_FILE as MULTIPATH_FILE};
 pub use network::unmet;

@@ -85,6 +85,7 @@ pub fn work(site: &Site, facts: &SiteFacts, secrets: &Secrets, findings: &mut Si
     }
     let multipath =
         multipath::work(site, facts, !iscsi.reasons.is_empty() || findings.has_errors(), findings);
+    iscsi::retry_at_boot(site, facts, &mut iscsi);
     [network, none(), none(), iscsi, multipath, pools::work(site, facts, findings)]
 }
 

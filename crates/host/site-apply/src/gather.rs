@@ -8,7 +8,9 @@ use std::{fs, thread};
 
 use hafen_peer::PeerAccess;
 use hafen_site_config::facts::{self, Files, NetworkService, PACKAGES, SiteFacts, UNITS};
-use hafen_site_config::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd};
+use hafen_site_config::{
+    ISCSI_RETRY_FILES, MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd,
+};
 use hafen_storage::inventory::{lockspaces, quick_facts};
 use hafen_storage::{disks, drbd};
 use hafen_system::inspect::{entries, mounts, output, printed, text};
@@ -36,7 +38,9 @@ pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<SiteFacts, HostErr
         .collect();
     units(host, &mut facts);
     network_files(&mut facts)?;
-    for path in [MULTIPATH_CONF, MULTIPATH_FILE, lvm::CONF] {
+    for path in
+        [MULTIPATH_CONF, MULTIPATH_FILE, lvm::CONF].into_iter().chain(ISCSI_RETRY_FILES.map(|(path, _)| path))
+    {
         read_into(&mut facts.files, Path::new(path))?;
     }
     (facts.lockspaces, facts.mounts) = (lockspaces(), mounts());

@@ -1,7 +1,7 @@
 //! iSCSI, multipath and pools.
 
 use hafen_site_config::facts::{Content, Disk, Node};
-use hafen_site_config::{MULTIPATH_FILE, Portal, Space, Stage, describe, pools, troubles};
+use hafen_site_config::{ISCSI_RETRY_FILES, MULTIPATH_FILE, Portal, Space, Stage, describe, pools, troubles};
 
 use super::*;
 
@@ -103,6 +103,23 @@ fn hosts_log_in_and_the_password_is_never_shown() {
         commands(&work.undo).join("\n"),
         "10.0.2.1:3260 --logout\niscsiadm -m node -T iqn.2026-01.org.example:san -p 10.0.2.1:3260 -o delete",
     );
+}
+
+#[test]
+fn a_login_that_fails_at_boot_is_repeated() {
+    let (san, mut hosts) = (site(SAN), logged_in(&Content::Empty));
+    let changes = |site: &Site, hosts: &[SiteFacts]| {
+        plan(site, hosts).works.iter().filter(|(stage, ..)| *stage == Stage::Iscsi).count()
+    };
+    has(hafen_site_config::check(&san, &hosts, &cib()), "a login that fails at boot is not repeated");
+    hosts[0].level = 1;
+    assert_eq!(changes(&san, &hosts), 1, "the previous release does not know the files");
+    hosts[0].level = hosts[1].level;
+    apply(&plan(&san, &hosts), &mut hosts);
+    for (path, body) in ISCSI_RETRY_FILES {
+        has(&hosts[0].files[path], body);
+    }
+    assert_eq!((changes(&san, &hosts), changes(&site(""), &hosts)), (0, 2));
 }
 
 #[test]
