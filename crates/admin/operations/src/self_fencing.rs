@@ -18,6 +18,7 @@ pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
 pub(crate) use drill::must_not_be_needed;
+pub use drill::second_reset_warning;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub use watchdog::{

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, NodeState, StatusReport};
 use hafen_client::{Client, ClientError};
+use hafen_operations::self_fencing::second_reset_warning;
 use hafen_operations::{Cluster, Fence};
 
 use super::editing::{cluster, guard_settings};
@@ -176,6 +177,9 @@ fn now(
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
+    if let Some(warning) = second_reset_warning(&status, host) {
+        eprint!("{}", wrapped("", &format!("Warning: {warning}. Its VMs would crash too.")));
+    }
     let fate = if off { "switched off" } else { "switched off and on again" };
     let question =
         format!("{} {host} is {fate} at once, without stopping anything.", what_runs(&status, host));

@@ -55,17 +55,25 @@ fn renewed(lease: &LeaseStatus, host: Option<&HostLease>, all_are_up: bool) -> R
     Err(format!("{fault}; see `hafen status`"))
 }
 
-/// Refuses a real drill of `host` while another host renews its lease only through its peers. That one could be reset too.
-pub(crate) fn must_not_be_needed(status: &StatusReport, host: &str) -> Result<(), Failure> {
+/// Returns a warning if another host renews its lease only through its peers. Fencing `host` could reset that one too.
+#[must_use]
+pub fn second_reset_warning(status: &StatusReport, host: &str) -> Option<String> {
     let lacks_disk = |name: &str| {
         let own = status.lease.as_ref().and_then(|lease| lease.hosts.get(name)?.as_ref());
         own.is_some_and(|own| own.state == LeaseState::Held && own.disk != DiskState::Working)
     };
-    match status.hosts.iter().find(|one| one.name != host && one.is_member() && lacks_disk(&one.name)) {
-        Some(other) => Err(refusal(format!(
-            "the lease disk does not work on {}, so that host could be reset without {host}. Repair the storage first",
-            other.name
-        ))),
+    let other =
+        status.hosts.iter().find(|one| one.name != host && one.is_member() && lacks_disk(&one.name))?;
+    Some(format!(
+        "the lease disk does not work on {}, so that host could be reset without {host}",
+        other.name
+    ))
+}
+
+/// Refuses a real drill of `host` that could reset another host too.
+pub(crate) fn must_not_be_needed(status: &StatusReport, host: &str) -> Result<(), Failure> {
+    match second_reset_warning(status, host) {
+        Some(warning) => Err(refusal(format!("{warning}. Repair the storage first"))),
         None => Ok(()),
     }
 }
@@ -211,6 +219,8 @@ mod tests {
                 lease: Some(LeaseStatus { hosts: ["h1", "h2"].map(own).into(), ..LeaseStatus::default() }),
                 ..StatusReport::default()
             };
+            let warning = second_reset_warning(&status, "h2");
+            assert_eq!(warning.is_some_and(|text| text.contains("does not work on h1")), stalled == "h1");
             must_be_empty(&status, "h2").is_ok()
         };
         assert_eq!(["", "h2", "h1"].map(is_allowed), [true, true, false]);
