@@ -166,7 +166,7 @@ fn stable_path(path: &str, surveys: &Surveys) -> Result<String, Failure> {
 }
 
 impl Cluster {
-    fn survey_disk(
+    pub(super) fn survey_disk(
         &mut self,
         hosts: &[String],
         path: &str,
