@@ -211,6 +211,30 @@ fn a_host_without_the_disk_is_freed_if_its_peer_knows_no_lease() {
 }
 
 #[test]
+fn a_host_that_knows_no_lease_gets_a_vm_only_after_the_lease_has_ended_on_disk() {
+    let mut world = active();
+    let xml = r#"<rsc_location id="l" rsc="vm1" node="host2" score="INFINITY"/>"#.to_owned();
+    let edits = vec![Edit::Create { section: "constraints".into(), xml }];
+    world.ask(1, Request::Change { edits, without_quorum: false, origin: "a test".into(), written: None });
+    world.pass(5_000);
+    world.power_off(HostId(2));
+    world.until("host1 has taken over", |world| running_on(world, "vm1") == [1]);
+    world.fill_disk(1, true);
+    world.without_ledger.insert(HostId(2));
+    world.boot(HostId(2));
+    world.pass(20_000);
+    assert_eq!(running_on(&world, "vm1"), [1], "{}", world.story());
+    world.fill_disk(1, false);
+    world.until("vm1 has moved", |world| running_on(world, "vm1") == [2]);
+    (1..=2).for_each(|host| world.power_off(HostId(host)));
+    world.pass(10_000);
+    world.boot(HostId(1));
+    world.pass(60_000);
+    assert!(matches!(activation(&world, 1), Some(LeaseActivation::Starting(_))), "{}", world.story());
+    assert!(order(&world, 1).proofs.is_empty());
+}
+
+#[test]
 fn a_vm_migrates_only_to_a_host_with_a_lease() {
     let mut world = active();
     let (source, value) = (running_on(&world, "vm1")[0], Some("true".to_owned()));

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use hafen_api::lease::{
     HostLease, LeaseStatus, Leave, Order, ProofKind, ProofRequest, Report, Setup, Stage, Verdict,
 };
-use hafen_api::{Advice, LEFT_RUNNING, ProofLevel};
+use hafen_api::{Advice, Edit, LEFT_RUNNING, ProofLevel};
 use hafen_cib::views::LeaseActivation;
-use hafen_protocol::message::Message;
+use hafen_protocol::message::{ChangeSpec, ForwardedChange, Message};
 use hafen_protocol::{HostId, Transmission};
 
 use crate::api::Output;
@@ -37,6 +37,8 @@ pub(crate) struct LeaseLink {
     is_sent: bool,
     /// The position of the last change of the configuration in this view.
     changed_at: Option<u64>,
+    /// The coordinator's succession and the configuration's epoch at the last request in this view to suspend the lease.
+    suspension_asked: Option<(u32, u64)>,
     /// Since when no other host could take over. It is the number of [`Order::alone`].
     alone_since_ms: Option<u64>,
     /// The ID of the request to watch the other host of two.
@@ -54,7 +56,7 @@ impl LeaseLink {
     }
 
     pub(crate) fn view_changed(&mut self) {
-        (self.is_sent, self.changed_at) = (false, None);
+        (self.is_sent, self.changed_at, self.suspension_asked) = (false, None, None);
     }
 
     pub(crate) fn change_applied(&mut self, position: u64) {
@@ -81,6 +83,7 @@ impl Node {
         {
             return;
         }
+        self.ask_for_suspension();
         self.doubt_own_state();
         self.step_watch();
         // A number from the clock is not one that an earlier daemon has used.
@@ -91,6 +94,34 @@ impl Node {
         if self.lease.ordered.as_ref() != Some(&order) {
             self.outputs.push_back(Output::Lease(Box::new(order.clone())));
             self.lease.ordered = Some(order);
+        }
+    }
+
+    /// Asks a coordinator that knows no lease to suspend it. To that coordinator, the activation is a property like any other.
+    fn ask_for_suspension(&mut self) {
+        let Some(coordinator) = self.membership.coordinator else { return };
+        let is_open = self.membership.phase == Phase::Synchronised && self.membership.term_open;
+        if !is_open || !self.lease_counts() || !self.knows_no_lease(&self.replica.uname(coordinator.host)) {
+            return;
+        }
+        let (succession, epoch) = (self.membership.successions, self.replica.version().epoch);
+        if self.lease.suspension_asked == Some((succession, epoch)) {
+            return;
+        }
+        let asking = ChangeSpec {
+            edits: vec![Edit::Property {
+                name: "have-lease".to_owned(),
+                value: Some("suspended".to_owned()),
+            }],
+            without_quorum: false,
+            origin: "the lease".to_owned(),
+            written: None,
+            user: None,
+        };
+        // No client's request has this number, so the answer is dropped.
+        let asked = ForwardedChange { request: u64::MAX, succession, asking };
+        if self.multicast(&Message::ChangeAsked(Box::new(asked))) {
+            self.lease.suspension_asked = Some((succession, epoch));
         }
     }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use hafen_api::ProofLevel;
 use hafen_api::lease::{DiskState, HostLease, LeaseState, Timings};
 use hafen_cib::views::LeaseActivation;
+use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
 use hafen_protocol::message::FenceStart;
 use hafen_scheduler::corrections::{Correction, CorrectionEffect};
@@ -83,20 +84,55 @@ impl Node {
         self.lease_of(record).map(|lease| lease.state).filter(|state| !state.is_held())
     }
 
+    /// Returns the reason why the lease holds a command back.
+    pub(crate) fn awaits_lease(&self, command: &Command) -> Option<String> {
+        self.migration_awaits_lease(command).or_else(|| self.start_awaits_end_of_lease(command))
+    }
+
     /// Returns the reason why a migration must not begin yet. A target without a lease would refuse to resume the VM, after the
     /// source has given it up.
-    pub(crate) fn migration_awaits_lease(&self, command: &Command) -> Option<String> {
+    fn migration_awaits_lease(&self, command: &Command) -> Option<String> {
         let Command::Execute(order) = command else { return None };
         let target = self.replica.hosts.get(&self.replica.target_of(order)?)?;
         self.lacks_lease(target)
             .map(|_| format!("{} does not migrate yet: {} has no lease", order.resource, target.uname))
     }
 
-    /// Keeps the resources that run on other hosts away from one that has failed to take a lease.
+    /// Whether a member runs a release without the lease, which is one without the ledger. It never writes its slot, so what an
+    /// earlier daemon has left there proves nothing.
+    pub(super) fn knows_no_lease(&self, uname: &str) -> bool {
+        self.membership.hellos.values().any(|hello| hello.uname == uname && !hello.has_ledger)
+    }
+
+    /// Returns the reason why a host that knows no lease must not get a resource yet. Enough disks must say that the lease does not
+    /// count, or a daemon that restarts would rely on that host's slot.
+    fn start_awaits_end_of_lease(&self, command: &Command) -> Option<String> {
+        let Command::Execute(order) = command else { return None };
+        if !self.replica.properties().has_lease || order.class == "stonith" {
+            return None;
+        }
+        let name = self.replica.uname(match &order.task {
+            OperationName::Start | OperationName::Promote => order.host,
+            _ => self.replica.target_of(order)?,
+        });
+        let has_ended = !self.lease_counts() && self.membership.term_open && !self.own_change_is_open();
+        (self.knows_no_lease(&name) && !has_ended)
+            .then(|| format!("{} does not go to {name} yet: its release knows no lease", order.resource))
+    }
+
+    pub(super) fn lease_counts(&self) -> bool {
+        self.replica.properties().lease.as_ref().is_some_and(|settings| settings.counts)
+    }
+
+    /// Keeps the resources that run on other hosts away from one that has failed to take a lease, or knows none.
     pub(crate) fn lease_corrections(&self) -> Vec<Correction> {
         let mut corrections = Vec::new();
         let members = || self.replica.hosts.values().filter(|record| is_member(record));
-        for record in members().filter(|record| self.lacks_lease(record).is_some_and(LeaseState::is_failed)) {
+        let has_none = |record: &HostRecord| {
+            self.lacks_lease(record).is_some_and(LeaseState::is_failed)
+                || self.lease_counts() && self.knows_no_lease(&record.uname)
+        };
+        for record in members().filter(|record| has_none(record)) {
             let running: BTreeSet<&str> = members().flat_map(|other| other.status.claims.raised()).collect();
             let is_elsewhere = |id: &&str| self.replica.runs_once(id) && !record.status.claims.may_run(id);
             let text = format!("does not go to {}, which has no lease", record.uname);
@@ -126,6 +162,10 @@ impl Node {
                 Some(LeaseActivation::Suspended)
             }
             Some(_) if self.would_earlier_release_reset_a_host() => Some(LeaseActivation::Suspended),
+            Some(LeaseActivation::Starting(_)) if !self.all_have_ledger() => None,
+            Some(LeaseActivation::Active(_)) if !self.all_have_ledger() => {
+                Some(LeaseActivation::Starting(number))
+            }
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }

@@ -108,9 +108,7 @@ impl Node {
             driver.completed(transition_key, ActionOutcome::Done);
             return true;
         }
-        if let Some(text) =
-            self.forbidden_without_quorum(&command).or_else(|| self.migration_awaits_lease(&command))
-        {
+        if let Some(text) = self.forbidden_without_quorum(&command).or_else(|| self.awaits_lease(&command)) {
             if let Command::Execute(order) = &command {
                 driver.completed(&order.transition_key, ActionOutcome::Failed(text));
             }
