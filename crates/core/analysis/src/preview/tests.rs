@@ -174,6 +174,12 @@ fn migrating(constraints: &str, records: &[(usize, &str, bool)]) -> Cib {
             document.set_attribute(record, name, value);
         }
     }
+    // Every real record has a digest. This is that of no parameters.
+    let all = cib.node_states().flat_map(|state| state.descendants());
+    let all: Vec<_> = all.filter(|one| one.attribute("operation").is_some()).map(|one| one.node()).collect();
+    for record in all {
+        cib.document_mut().set_attribute(record, "op-digest", "f2317cad3d54cec5d7d7aa7d0bf35cf8");
+    }
     cib
 }
 
