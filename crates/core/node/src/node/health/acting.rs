@@ -184,7 +184,7 @@ impl Node {
             self.health.is_baseline = true;
             let baseline = schedule(self).2;
             self.health.is_baseline = false;
-            self.hold_avoidable_stops(&mut planned.2, &baseline, self.storage_patience_ms());
+            self.hold_avoidable_stops(&mut planned.2, &baseline, self.storage_wait_ms());
         }
         self.health.planned.clone_from(&all);
         self.health.decision.directives = all;
@@ -192,7 +192,7 @@ impl Node {
     }
 
     /// Returns the time until every storage fault has lasted for `storage-loss-timeout`.
-    fn storage_patience_ms(&self) -> u64 {
+    fn storage_wait_ms(&self) -> u64 {
         let timings = Timings::of(self.replica.cib().property_duration_ms(STORAGE_LOSS_TIMEOUT));
         let faults = self.health.decision.status.storage_faults.iter();
         let left =

@@ -59,7 +59,7 @@ fn node_of(action: &Action) -> Option<&str> {
     action.node.as_ref().map(|node| node.uname.as_str())
 }
 
-/// What a plan does to a running resource. The mildest comes first.
+/// The effect of a plan on a running resource. The mildest comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Interruption {
     None,
@@ -124,9 +124,9 @@ impl Node {
     }
 
     /// Removes the stops of healthy resources that fare better in `baseline`, with all that follows them. What they depend on
-    /// stays with them. A host that shuts down waits at most `patience_ms`, and not beyond `drain-timeout`. So does the start of a
+    /// stays with them. A host that shuts down waits at most `wait_ms`, and not beyond `drain-timeout`. So does the start of a
     /// resource that is down. A fencing, a requested stop and the restart of a failed resource do not wait.
-    pub(crate) fn hold_avoidable_stops(&self, plan: &mut Plan, baseline: &Plan, patience_ms: u64) {
+    pub(crate) fn hold_avoidable_stops(&self, plan: &mut Plan, baseline: &Plan, wait_ms: u64) {
         // Otherwise every start on a host would follow every stop there.
         self.skip_waits_for_room(plan);
         let dependencies = Dependencies::of(self.replica.cib(), self.replica.properties());
@@ -141,8 +141,8 @@ impl Node {
         for &action in &leaving {
             let Some((resource, _)) = subject(action) else { continue };
             let host = node_of(action).and_then(|name| self.replica.host_by_name(name));
-            let drain_ms = host.and_then(|host| self.drain_left_ms(host)).map(|ms| ms.min(patience_ms));
-            let left_ms = drain_ms.or(awaited.contains(&action.id).then_some(patience_ms));
+            let drain_ms = host.and_then(|host| self.drain_left_ms(host)).map(|ms| ms.min(wait_ms));
+            let left_ms = drain_ms.or(awaited.contains(&action.id).then_some(wait_ms));
             if left_ms == Some(0) || interruption(whole, action) <= interruption(baseline, action) {
                 continue;
             }
