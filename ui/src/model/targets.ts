@@ -1,6 +1,9 @@
 /** The hosts as targets of a migration. */
+import { names } from './format';
+import { inWords, strength, type Sentence } from './sentences';
 import type { Status } from './task';
-import type { Place, SharedPlace } from './types';
+import type { Line, Place, SharedPlace } from './types';
+import { others } from './verdict';
 
 export interface Target {
   host: string;
@@ -8,6 +11,8 @@ export interface Target {
   fit: string[];
   answer: Status;
   reasons: string;
+  /** Whether another resource would have to leave that host. */
+  displaces?: boolean;
 }
 
 /** Limit of the rejected VMs whose reasons are shown for a host. */
@@ -28,4 +33,38 @@ export function targetOfSeveral({ host, fit, stay }: SharedPlace): Target {
   const partly: Status = { tone: 'warning', text: `Eligible for ${fit.length} of ${fit.length + stay.length}` };
   const answer = stay.length ? (fit.length ? partly : NOT_ELIGIBLE) : fit.length ? ELIGIBLE : CURRENT;
   return { host, fit, answer, reasons: [...shown, ...more].join(' ') };
+}
+
+const LEAVING: readonly Line['kind'][] = ['moves-live', 'restarts', 'stops', 'nowhere'];
+
+/** Returns the lines of a move's preview in which another resource leaves the target. */
+export function displaced({ host, fit }: Target, lines: readonly Line[]): Line[] {
+  return lines.filter(
+    ({ kind, subject, from, to }) => LEAVING.includes(kind) && from === host && to !== host && !fit.includes(subject),
+  );
+}
+
+/** Adds a warning about the `displaced` resources, with the rules that keep them apart from the arriving VMs. */
+export function withDisplaced(target: Target, lines: readonly Line[], rules: readonly Sentence[]): Target {
+  const leaving = [...new Set(lines.map(({ subject }) => subject))];
+  if (leaving.length === 0) return target;
+  const isAbout = ({ members }: Sentence, all: readonly string[]) => members.some(({ name }) => all.includes(name));
+  const causes = rules
+    .filter((rule) => rule.kind === 'colocation' && strength(rule).startsWith('-'))
+    .filter((rule) => isAbout(rule, leaving) && isAbout(rule, target.fit))
+    .map((rule) => `Rule ${rule.id}: ${inWords(rule)}`);
+  return {
+    ...target,
+    answer: { tone: 'warning', text: `${target.answer.text}, but displaces ${names(leaving, 3)}` },
+    reasons: [`${others(lines)}.`, ...causes, target.reasons].join(' ').trim(),
+    displaces: true,
+  };
+}
+
+/** Returns the eligible targets, best first: those that displace nothing, then by free memory. */
+export function ranked(targets: readonly Target[], free: ReadonlyMap<string, number | null>): Target[] {
+  const room = ({ host }: Target) => free.get(host) ?? 0;
+  return targets
+    .filter(({ fit }) => fit.length)
+    .toSorted((one, other) => Number(!!one.displaces) - Number(!!other.displaces) || room(other) - room(one));
 }

@@ -4,10 +4,13 @@
   import { api } from '../api';
   import { asked } from '../asked.svelte';
   import type { Action } from '../model/action';
+  import { isLarge } from '../model/board';
   import { memory } from '../model/format';
+  import { statements } from '../model/language';
   import { hostMemory } from '../model/memory';
-  import { targetOf, targetOfSeveral, type Target } from '../model/targets';
-  import type { Proposal, View } from '../model/types';
+  import { sentenceOf, type Sentence } from '../model/sentences';
+  import { displaced, ranked, targetOf, targetOfSeveral, withDisplaced, type Target } from '../model/targets';
+  import type { Line, Proposal, View } from '../model/types';
   import type { Preview } from '../preview.svelte';
   import State from './State.svelte';
   import Waiting from './Waiting.svelte';
@@ -22,25 +25,49 @@
   let { view, action, preview, onchoose }: Props = $props();
 
   const HOLDS = { '2h': '2 hours', '8h': '8 hours', '1d': 'a day', '7d': 'a week' };
+  /** Limit of the hosts that are previewed before the choice. */
+  const PREVIEWED_MAXIMUM = 5;
+  const free = $derived(
+    untrack(() => new Map(Object.keys(view.hosts).map((host) => [host, hostMemory(view, host).freeMib]))),
+  );
   const targets = asked(
     () => action.vms,
     async (vms): Promise<Target[]> => {
       const [first = ''] = vms;
-      if (vms.length > 1) return (await api.placesTogether(vms)).map(targetOfSeveral);
-      return (await api.places(first)).map((place) => targetOf(first, place));
+      if (vms.length > 1) return withEffects((await api.placesTogether(vms)).map(targetOfSeveral));
+      return withEffects((await api.places(first)).map((place) => targetOf(first, place)));
     },
   );
-  const free = $derived(
-    untrack(() => new Map(Object.keys(view.hosts).map((host) => [host, hostMemory(view, host).freeMib]))),
-  );
-  const eligible = $derived(targets.value?.filter(({ fit }) => fit.length) ?? []);
-  const roomiest = $derived(
-    eligible.toSorted((one, other) => (free.get(other.host) ?? 0) - (free.get(one.host) ?? 0))[0],
-  );
+  const eligible = $derived(ranked(targets.value ?? [], free));
+
+  async function effectsOf({ host, fit }: Target): Promise<Line[]> {
+    const [first = ''] = fit;
+    if (fit.length === 1) return (await api.preview(first, host)).others;
+    const proposals = fit.map((resource): Proposal => ({ change: 'move', resource, host }));
+    return (await api.consider({ proposals, since: null })).lines;
+  }
+
+  async function readRules(): Promise<Sentence[]> {
+    return statements((await api.configuration([])).text).flatMap(({ words }) => sentenceOf(words) ?? []);
+  }
+
+  /** Marks the hosts that another resource would have to leave. A failed preview shows when its host is chosen. */
+  async function withEffects(all: Target[]): Promise<Target[]> {
+    const marked = new Map<string, Target>();
+    let rules: Sentence[] | undefined;
+    for (const target of ranked(all, free).slice(0, PREVIEWED_MAXIMUM)) {
+      const lines = displaced(target, await effectsOf(target).catch(() => []));
+      if (lines.length) {
+        rules ??= await readRules().catch(() => []);
+        marked.set(target.host, withDisplaced(target, lines, rules));
+      } else if (isLarge(view)) break;
+    }
+    return all.map((target) => marked.get(target.host) ?? target);
+  }
 
   let picked = $state(untrack(() => action.host));
   let until = $state(untrack(() => action.until ?? ''));
-  const chosen = $derived(picked ? eligible.find(({ host }) => host === picked) : roomiest);
+  const chosen = $derived(picked ? eligible.find(({ host }) => host === picked) : eligible[0]);
   const wouldLeave = $derived(preview.refusal.kind === 'would-leave');
 
   // An obstacle may pass within seconds, such as the end of an earlier migration or a slow read of a host's storage.
