@@ -1,12 +1,13 @@
 /** Opens the dialogs of the actions on hosts and on the whole cluster. */
 import { actions, type Action } from './actions.svelte';
+import { api } from './api';
 import { hostApi, type UpdateOptions } from './api/host';
 import { cluster } from './cluster.svelte';
 import { desk } from './desk.svelte';
 import { ApiError } from './http';
 import { actionFor } from './model/action';
 import { names } from './model/format';
-import { evacuationPreview, ownRebootNote, shutdownPreview } from './model/maintenance';
+import { evacuationPreview, ownRebootNote, protectionWarning, shutdownPreview } from './model/maintenance';
 import { toHost } from './model/route';
 import type { Proposal, Schemas, View } from './model/types';
 
@@ -36,7 +37,9 @@ function evacuation(host: string, reboots: boolean, accepted?: Schemas['Evacuati
     refuse(found.refusals);
     if (found.interruptions.length && !accepted) replace(title, evacuation(host, reboots, found));
     else seen = found.seen;
+    const next = await api.nextFailure({ proposals: [{ change: 'standby', host }], since: null }).catch(() => null);
     return [
+      ...protectionWarning(host, next),
       ...evacuationPreview(host, reboots, found),
       ...ownRebootNote(cluster.view?.about.host, reboots ? [host] : []),
     ];

@@ -1,7 +1,8 @@
 /** Evacuations, reboots, updates and the cluster's shutdown, in words. */
 import { names } from './format';
 import type { Status } from './task';
-import type { Schemas, TaskView, View } from './types';
+import type { NextFailure, Schemas, TaskView, View } from './types';
+import { nextFailure } from './verdict';
 
 export type MaintenanceRun = Schemas['MaintenanceRun'];
 
@@ -15,6 +16,13 @@ export function runsKey(tasks: readonly TaskView[]): unknown[] | null {
   return own.length ? own.map(({ id, state, progress }) => [id, state, progress?.step, progress?.total]) : null;
 }
 
+/** Warns if VMs lose their protection while a host is empty. `next` is null if the forecast has failed. */
+export function protectionWarning(host: string, next: NextFailure | null): string[] {
+  if (!next) return ['The effect of the next host failure is unknown.'];
+  const { text, isWorse } = nextFailure(next);
+  return isWorse ? [`Warning: protection is at risk until ${host} is back online. ${text}`] : [];
+}
+
 export function evacuationPreview(host: string, reboots: boolean, preview: Schemas['EvacuationPreview']): string[] {
   const { migrations, interruptions, warnings } = preview;
   const more = migrations.length - LISTED_MAXIMUM;
@@ -24,7 +32,7 @@ export function evacuationPreview(host: string, reboots: boolean, preview: Schem
     ...(more > 0 ? [`${more} more VMs migrate live.`] : []),
     reboots
       ? `${host} then reboots and is checked, and its VMs move back.`
-      : `${host} stays in standby until you bring it online.`,
+      : `This runs as the task "Drain ${host}". ${host} then stays in standby until you bring it online.`,
     ...warnings.map((text) => `Meanwhile, ${text}.`),
   ];
 }

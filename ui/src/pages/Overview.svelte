@@ -181,7 +181,7 @@
     <div class="tiles">
       {#each tiles as tile (tile.title)}<Tile {...tile} />{/each}
     </div>
-    <Problems {view} isFrozen={moving.isDragged} />
+    <Problems {view} isFrozen={moving.isDragged} isAtRisk={about.quorate && protectedBy.tone === 'warning'} />
   {/if}
   <div class="board" id="hosts">
     <div class="board-head">

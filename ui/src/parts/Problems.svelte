@@ -10,8 +10,10 @@
   /**
    * The cluster's problems, or with `about` those of a host or VM, if it has any.
    * `isFrozen` keeps the rows as they are, so that nothing moves during a drag.
+   * `isAtRisk`: the forecast says that a VM might not restart after a host failure.
    */
-  let { view, about, isFrozen = false }: { view: View; about?: string; isFrozen?: boolean } = $props();
+  type Props = { view: View; about?: string; isFrozen?: boolean; isAtRisk?: boolean };
+  let { view, about, isFrozen = false, isAtRisk = false }: Props = $props();
   const SHOWN = 5;
   let last: Problem[] = [];
   const all = $derived(isFrozen ? last : (last = problemsAbout(view, about)));
@@ -58,8 +60,10 @@
   </div>
 {:else if !about}
   <section id="problems" class="calm" aria-label="Problems">
-    <Mark mark="yes" />
-    <p>No problems</p>
+    <Mark mark={isAtRisk ? 'look' : 'yes'} />
+    <p>
+      {#if isAtRisk}Protection is at risk. See <a href="/checks">Checks</a>.{:else}No problems{/if}
+    </p>
     {@render toggles()}
   </section>
 {/if}
