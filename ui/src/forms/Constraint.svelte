@@ -26,6 +26,7 @@
   const { kind, members, conditions } = $derived(sentence);
   const errorId = $props.id();
   const repeated = $derived(repeatedMember(sentence));
+  const isOneWay = $derived(kind === 'colocation' && !isSet(sentence));
   const hosts = $derived(Object.keys(cluster.view?.hosts ?? {}));
   const ROLES = { '': 'runs', Promoted: 'is promoted', Unpromoted: 'is not promoted' };
   const ACTIONS = { '': 'start', stop: 'stop', promote: 'promote', demote: 'demote' };
@@ -149,7 +150,10 @@
     </div>
   {/each}
   {#if repeated}<p class="red" id={errorId}>A rule cannot relate {repeated} to itself. Choose another resource.</p>
-  {:else if members.every(({ name }) => name !== GAP)}<p class="soft">{follows(sentence)}</p>{/if}
+  {:else if members.every(({ name }) => name !== GAP)}<p class={{ soft: !isOneWay }}>{follows(sentence)}</p>
+  {:else if isOneWay}<p>
+      The rule is one-way: the second resource is placed first, and the first one follows it or gives way.
+    </p>{/if}
   <details class="help">
     <summary>Advanced</summary>
     <Row label="ID">

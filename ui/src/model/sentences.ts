@@ -249,7 +249,7 @@ function direction(sentence: Sentence): string {
     '-inf': `if ${b} moves to the host of ${a}, ${a} must leave`,
   };
   const effect = effects[strength(sentence)];
-  return effect ? `The rule is one-way: ${effect}.` : '';
+  return effect ? `The rule is one-way: ${b} is placed first, and ${effect}.` : '';
 }
 
 /** Describes the effect of a constraint. */
