@@ -1,4 +1,5 @@
 /** A host's memory, with the same meaning on all pages. All figures are in MiB. */
+import { memory } from './format';
 import type { Host, View } from './types';
 
 export interface HostMemory {
@@ -34,6 +35,13 @@ export function hostMemory(view: View, host: string, reservedMib = 0): HostMemor
   const own = Object.values(view.machines).filter((vm) => vm.hosts.includes(host));
   const allocatedMib = own.reduce((sum, vm) => sum + (vm.memory_mib ?? 0), 0);
   return memoryOf(view.hosts[host], allocatedMib, reservedMib);
+}
+
+/** Says how much more fits on a host without taking from the reserve for a failover. */
+export function roomText(freeMib: number, reservedMib: number): string {
+  if (freeMib < 0) return `${memory(-freeMib)} overcommitted`;
+  if (reservedMib === 0) return `${memory(freeMib)} free`;
+  return freeMib > reservedMib ? `${memory(freeMib - reservedMib)} more fits` : 'No more fits';
 }
 
 /** The share of the offered memory from which a bar is amber. */

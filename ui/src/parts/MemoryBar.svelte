@@ -1,6 +1,6 @@
 <script lang="ts">
   import { memory as size } from '../model/format';
-  import { isTight, type HostMemory } from '../model/memory';
+  import { isTight, roomText, type HostMemory } from '../model/memory';
 
   /**
    * A host's memory: allocated, reserved for a failover, free, and kept for the host itself.
@@ -39,8 +39,9 @@
         {#if reservedMib}<i class="reserved"></i>{size(reservedMib)} reserved for failover{/if}
       </span>
       {#if freeMib !== null && totalMib !== null}<span>
-          {freeMib < 0 ? `${size(-freeMib)} overcommitted` : `${size(freeMib)} free`}
+          {#if freeMib > reservedMib}<i class="room"></i>{/if}{roomText(freeMib, reservedMib)}
         </span>{/if}
+      {#if systemMib}<span class="own"><i class="system"></i>{size(systemMib)} kept for the host itself</span>{/if}
     </p>
   {/if}
 </div>
@@ -101,6 +102,12 @@
     justify-content: space-between;
     gap: 0 var(--s2);
     color: var(--ink-3);
+  }
+  .own {
+    flex-basis: 100%;
+  }
+  .room {
+    background: var(--sunk);
   }
   .legend i {
     display: inline-block;
