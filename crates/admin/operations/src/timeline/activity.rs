@@ -348,6 +348,7 @@ impl Timeline {
             [Part { effect: Effect::Move, names, .. }] if names.len() == 2 => {
                 self.way_back(&names[0], self.host_at(&names[0], change.at_ms).unwrap_or_default(), &names[1])
             }
+            [Part { effect: Effect::Token, .. }, ..] => None,
             _ => undo,
         };
         let undone = change.is_undone.then(|| "Undone later".to_owned());

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::ChangeRecord;
+use hafen_cib::acl::tokens;
 use hafen_cib::merge::{Conflict, ObjectChange, touched};
 use hafen_cib::values::parse_boolean;
 use hafen_cib::{Cib, Element};
@@ -41,6 +42,8 @@ pub(super) enum Effect {
     Stop,
     /// Starts or adds one.
     Start,
+    /// Creates or revokes an API token, which no undo takes back.
+    Token,
     Other,
 }
 
@@ -116,8 +119,19 @@ fn part(effect: Effect, names: &[&str], words: String) -> Part {
     }
 }
 
+/// The tokens that only `cib` has.
+fn token_parts(cib: &Cib, other: &Cib, verb: &str) -> Vec<Part> {
+    let others = tokens::records(other);
+    let own = tokens::records(cib).into_iter().filter(|(name, _)| others.iter().all(|(one, _)| one != name));
+    own.map(|(name, _)| part(Effect::Token, &[], format!("{verb} the API token {name}"))).collect()
+}
+
 pub(super) fn parts(before: &Cib, after: &Cib) -> Vec<Part> {
-    let mut parts = Vec::new();
+    let mut parts = [token_parts(after, before, "created"), token_parts(before, after, "revoked")].concat();
+    // A change of a token changes nothing else.
+    if !parts.is_empty() {
+        return parts;
+    }
     for (touch, object) in touched(before, after) {
         let (old, new) = (find(before, &object), find(after, &object));
         let verb = match touch {

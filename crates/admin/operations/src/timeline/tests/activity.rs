@@ -1,5 +1,6 @@
 use hafen_api::ChangeRecord;
 use hafen_api::tasks::{Subject, Task, TaskId, TaskKind, TaskState};
+use hafen_cib::acl::tokens;
 use hafen_cib::{Cib, Patchset};
 
 use super::*;
@@ -90,6 +91,29 @@ fn a_change_says_what_it_did_and_its_undo_says_the_opposite() {
     assert_eq!(texts(&entries), expected);
     assert_eq!((&entries[0].undo, &entries[0].version), (&None, &None), "this host has no record of it");
     assert_eq!(entries[3].undo, Some(Proposal::Undo { version: "0.2.0".into() }));
+}
+
+#[test]
+fn a_change_of_a_token_names_it_and_has_no_undo() {
+    let mut world = World::new(3, &[("web", "host1")]);
+    let mut before = cib(1, ("Started", "off", ""));
+    let steps: [(&[(&str, &str)], &str); 4] = [
+        (&[("ci", "x")], "demo created the API token ci"),
+        (&[("ci", "x"), ("backup", "y")], "demo created the API token backup"),
+        (&[("backup", "y")], "demo revoked the API token ci"),
+        (&[], "demo revoked the API token backup"),
+    ];
+    for (records, text) in steps {
+        let mut after = before.clone();
+        tokens::store(&mut after, records);
+        let (user, parts) = (Some("demo".to_owned()), changes::parts(&before, &after));
+        world.facts.changes =
+            vec![DescribedChange { at_ms: at(10), user, parts, ..DescribedChange::default() }];
+        let entries = entries(&world, &[]);
+        assert_eq!(texts(&entries), [text]);
+        assert_eq!(entries[0].undo, None);
+        before = after;
+    }
 }
 
 #[test]
