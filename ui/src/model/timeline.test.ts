@@ -20,6 +20,15 @@ test('a VM on a lost host is unknown until the fencing, and its bars end with th
   ]);
 });
 
+test('only the last stop of a deleted VM says that it is deleted', () => {
+  const states = ['stopped', 'running', 'stopped'] as const;
+  const stretches = states.map((state, at) => ({ from_ms: at, state, hosts: ['host1'] }));
+  const labels = (exists: boolean) =>
+    bars({ name: 'web', is_host: false, stretches }, 0, 9, exists).map(({ label }) => label);
+  expect(labels(true)).toEqual(['stopped', 'host1', 'stopped']);
+  expect(labels(false)).toEqual(['stopped', 'host1', 'stopped, since deleted']);
+});
+
 const NIGHT = 8 * 3_600_000;
 
 test('an outage without events is not compressed, and takes most of the width', () => {

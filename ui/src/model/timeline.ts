@@ -12,18 +12,24 @@ export interface Bar {
   label: string;
   /** The same as a phrase. */
   text: string;
+  /** Whether it is the last bar of a resource that no longer exists. Its length then means nothing. */
+  isDeleted?: boolean;
 }
 
 const OF_HOST: Record<Presence, string> = { running: 'online', stopped: 'left', down: 'fenced', unknown: 'lost' };
 
 /** Returns the bars of a lane between two times. */
-export function bars({ is_host: isHost, stretches }: Lane, from: number, to: number): Bar[] {
+export function bars({ is_host: isHost, stretches }: Lane, from: number, to: number, exists = true): Bar[] {
   return stretches.flatMap(({ from_ms: begin, state, hosts }, at) => {
     const [end, where] = [stretches[at + 1]?.from_ms ?? to, hosts.join(', ')];
-    const label = isHost ? OF_HOST[state] : state === 'running' ? where : state;
+    const isDeleted = !isHost && !exists && state === 'stopped' && at === stretches.length - 1;
+    const word = isDeleted ? 'stopped, since deleted' : state;
+    const label = isHost ? OF_HOST[state] : state === 'running' ? where : word;
     const phrases = { running: `running on ${where}`, unknown: `may still be running on ${where}` };
     const text = !isHost && (state === 'running' || state === 'unknown') ? phrases[state] : label;
-    return end < from || begin > to ? [] : [{ from: Math.max(from, begin), to: Math.min(to, end), state, label, text }];
+    return end < from || begin > to
+      ? []
+      : [{ from: Math.max(from, begin), to: Math.min(to, end), state, label, text, isDeleted }];
   });
 }
 

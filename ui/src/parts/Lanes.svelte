@@ -12,7 +12,10 @@
   const [LETTER, DATED_TICK, TICK] = [7.5, 116, 70];
   let width = $state(600);
   const { from_ms: from, to_ms: to, changes } = $derived(timeline);
-  const rows = $derived(timeline.lanes.map((lane) => ({ lane, drawn: bars(lane, from, to) })));
+  /** An instance of a clone may be missing from the view although its clone exists. */
+  const exists = (name: string) =>
+    !cluster.view || name.includes(':') || name in cluster.view.machines || name in cluster.view.resources;
+  const rows = $derived(timeline.lanes.map((lane) => ({ lane, drawn: bars(lane, from, to, exists(lane.name)) })));
   const all = $derived(rows.flatMap(({ drawn }) => drawn));
   const failures = $derived(all.filter(isFailure));
   const times = $derived([from, to, ...all.map((bar) => bar.from), ...changes]);
@@ -24,7 +27,10 @@
   );
   const fits = (text: string, begin: number, end: number) =>
     ((at(end) - at(begin)) * width) / 100 >= text.length * LETTER + 10;
-  const phrase = (bar: Bar) => `${time(bar.from)} to ${time(bar.to)}: ${bar.text} for ${span(bar.to - bar.from)}`;
+  const phrase = (bar: Bar) =>
+    bar.isDeleted
+      ? `${time(bar.from)}: ${bar.text}`
+      : `${time(bar.from)} to ${time(bar.to)}: ${bar.text} for ${span(bar.to - bar.from)}`;
 </script>
 
 {#snippet ground()}
