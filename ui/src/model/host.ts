@@ -112,7 +112,7 @@ export function fenceHealth(
   if (!evidence.devices.length)
     return [{ tone: 'warning', name: 'Fence device', text: `No device can fence ${evidence.host}` }];
   const used = evidence.fencings.find((one) => one.outcome === 'succeeded' && !one.confirmed_by);
-  const history = used ? ` ${evidence.host} was last fenced at ${clock(used.began_ms, nowMs)}.` : '';
+  const history = used ? ` The last fencing of ${evidence.host} began at ${clock(used.began_ms, nowMs)}.` : '';
   return evidence.devices.map((device) => {
     const name = `Fence device ${device}`;
     const own = answers.filter((one) => one.device === device);

@@ -119,7 +119,7 @@
             <b>{host}</b>
             <span class="soft" title={fenced ? cluster.timed(fenced.text) : undefined}>
               {fenced
-                ? `${clock(fenced.began_ms, cluster.now)}: ${fenced.succeeded ? 'succeeded' : 'failed'}`
+                ? `${fenced.succeeded ? 'Succeeded' : 'Failed'}, began at ${clock(fenced.began_ms, cluster.now)}`
                 : 'No fencing on record'}
             </span>
             <a class="button" href={toFence(host, true)} aria-label="Drill {host}">Drill…</a>

@@ -62,9 +62,10 @@
           cluster.now,
         )}
       {:else}
-        {OUTCOMES[last.outcome] ?? 'Result unknown'} at {clock(last.began_ms, cluster.now)}{found.failed_fencings > 1
-          ? ` (${found.failed_fencings} failed attempts on record)`
-          : ''}
+        {OUTCOMES[last.outcome] ?? 'Result unknown'}, began at {clock(
+          last.began_ms,
+          cluster.now,
+        )}{found.failed_fencings > 1 ? ` (${found.failed_fencings} failed attempts on record)` : ''}
       {/if}
     </dd>
   </dl>

@@ -315,17 +315,18 @@ impl Builder<'_> {
 
     fn fenced(&self, record: &FenceRecord) -> ProblemView {
         let Wording { title, sentences, .. } = self.situation.fenced(record);
+        let fenced_ms = record.ended_ms.unwrap_or(record.began_ms);
         ProblemView {
             key: fingerprint(&("fenced", &record.target)),
             urgency: "leftover",
             condition: State::Warn,
             kind: "fenced",
-            cause: format!("{} was fenced at {}", record.target, (self.situation.moment)(record.began_ms)),
+            cause: format!("{} was fenced at {}", record.target, (self.situation.moment)(fenced_ms)),
             why: String::new(),
             host: Some(record.target.clone()),
             resource: None,
             holds_up: Vec::new(),
-            since_ms: Some(record.began_ms),
+            since_ms: Some(fenced_ms),
             fix: String::new(),
             remedy: None,
             proposal: None,

@@ -69,7 +69,7 @@ pub(super) fn fencing(snapshot: &ClusterSnapshot, cib: &Cib) -> Option<FencingCo
         is_enabled: cib.property_boolean("stonith-enabled"),
         covered: covered.count(),
         failed_devices: failed,
-        last_fenced_ms: last.map(|one| one.began_ms),
+        last_fenced_ms: last.map(|one| one.ended_ms.unwrap_or(one.began_ms)),
         lease: hafen_operations::lease_summary(&snapshot.status),
     })
 }

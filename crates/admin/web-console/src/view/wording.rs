@@ -186,7 +186,7 @@ impl Situation<'_> {
 
     /// Words a successful fencing.
     pub(super) fn fenced(&self, record: &FenceRecord) -> Wording {
-        let (name, time) = (&record.target, (self.moment)(record.began_ms));
+        let (name, time) = (&record.target, (self.moment)(record.ended_ms.unwrap_or(record.began_ms)));
         let wording = match record.proof {
             Some(ProofLevel::Human) => Wording::new(format!("{name} was confirmed off at {time}")),
             Some(ProofLevel::OffVerified) => {

@@ -149,6 +149,15 @@ fn a_host_without_quorum_has_one_row_and_calls_nothing_down() {
 }
 
 #[test]
+fn a_host_counts_as_fenced_when_the_fencing_has_ended() {
+    let mut scene = Scene::new("online");
+    scene.fence(NOW_MS - 180_000, FenceOutcome::Succeeded);
+    scene.fencings[0].ended_ms = Some(NOW_MS - 60_000);
+    let row = scene.only_row();
+    assert_eq!((row.title.as_str(), row.since_ms), ("host3 was fenced at 04:58", Some(NOW_MS - 60_000)));
+}
+
+#[test]
 fn an_acknowledgement_lasts_until_the_problem_occurs_again() {
     let mut scene = Scene::new("online");
     scene.fence(NOW_MS - 60_000, FenceOutcome::Succeeded);
