@@ -33,7 +33,8 @@
       preview: () => alerts.preview(change).then(({ lines, seen }) => ({ lines: [...lines, note], seen })),
       async run(seen) {
         const test = isTested ? await alerts.tryOut(change, seen) : undefined;
-        if (test?.error) throw new Error(`The test from ${test.host} failed, so nothing was saved.\n${test.error}`);
+        if (test?.error)
+          throw new Error(`The test from ${test.host} failed, so nothing was saved.\nCause: ${test.error}`);
         await alerts.apply(change, seen);
         return test ? `The target accepted a test message from ${test.host}, and was saved.` : 'The target was saved.';
       },

@@ -32,3 +32,11 @@ test('a target that cannot deliver is never shown as good', () => {
   );
   expect(tones).toEqual(['good', 'bad', 'bad', 'neutral']);
 });
+
+test('a recipient with a dot needs an @, unless it is stored already', () => {
+  const old: Target = { ...chat, settings: { kind: 'mail', to: ['admin.example'] } };
+  const form = formOf(old);
+  expect(Object.keys(targetErrors(form, undefined, []))).toEqual(['to']);
+  expect(targetErrors(form, old, [])).toEqual({});
+  expect(targetErrors({ ...form, to: 'root, ann.lee@localhost' }, undefined, [])).toEqual({});
+});

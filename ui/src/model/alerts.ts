@@ -78,6 +78,13 @@ function addressError(all: string[]): string | undefined {
   return wrong && `${wrong} is not a mail address. Use the form name@example.org.`;
 }
 
+/** A name with a dot and without @ is most likely a typo. It passes only if the target has it already. */
+function typoError(all: string[], old: Target | undefined): string | undefined {
+  const stored = addresses(formOf(old).to);
+  const wrong = all.find((address) => address.includes('.') && !address.includes('@') && !stored.includes(address));
+  return wrong && `${wrong} has no @. Use the form name@example.org, or ${wrong}@localhost for a local user.`;
+}
+
 function smtpErrors(form: TargetForm, hasPassword: boolean): Errors {
   return errorsOf({
     server: !new RegExp(`^${SERVER}$`, 'i').test(form.server.trim()) && 'Enter HOST or HOST:PORT.',
@@ -111,7 +118,7 @@ export function targetErrors(form: TargetForm, old: Target | undefined, taken: r
   const common = errorsOf({
     name: taken.includes(name)
       ? `A target named ${name} already exists.`
-      : !!name && !/^[a-z_][\w.-]{0,63}$/i.test(name) && 'Use letters, digits, - and _, and begin with a letter.',
+      : !!name && !/^[a-z_][\w.-]{0,63}$/i.test(name) && 'Use ASCII letters, digits, - and _, and begin with a letter.',
   });
   if (form.kind === 'webhook') return { ...common, ...webhookErrors(form, !!old) };
   if (form.kind === 'command')
@@ -123,7 +130,7 @@ export function targetErrors(form: TargetForm, old: Target | undefined, taken: r
   return {
     ...common,
     ...errorsOf({
-      to: to.length ? addressError(to) : 'Enter at least one address.',
+      to: to.length ? (addressError(to) ?? typoError(to, old)) : 'Enter at least one address.',
       from: addressError(given(form.from) ? [form.from.trim()] : []),
     }),
     ...(form.via === 'smtp' ? smtpErrors(form, hasPassword(old)) : errorsOf({ sendmail: pathError(form.sendmail) })),

@@ -54,9 +54,7 @@ fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) ->
     let name = command.get_program().to_string_lossy().into_owned();
     match program::run(command, user, input, TIME_LIMIT) {
         Ok((status, output)) if status.success() => Ok(output),
-        Ok((_, output)) if output.starts_with("curl: ") => {
-            Err(output.lines().next().unwrap_or_default().to_owned())
-        }
+        Ok((status, output)) if output.starts_with("curl: ") => Err(curl_failure(status.code(), &output)),
         Ok((status, output)) => Err(format!("{name} failed ({status}) {output}")),
         Err(error) => Err(match error.kind() {
             ErrorKind::NotFound => format!("{name} was not found: {remedy}"),
@@ -66,6 +64,21 @@ fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) ->
             _ => format!("{name}: {error}"),
         }),
     }
+}
+
+/// Explains an exit status of curl, and appends curl's own message.
+fn curl_failure(code: Option<i32>, output: &str) -> String {
+    let cause = match code {
+        Some(6) => "the server's name could not be resolved",
+        Some(7) => "the server is unreachable, or refused the connection",
+        Some(28) => "the server did not answer in time",
+        Some(35 | 64) => "the encrypted connection could not be set up",
+        Some(60) => "the server's certificate is not trusted",
+        Some(67) => "the server refused the user name or password",
+        Some(77) => "the CA file could not be read",
+        _ => "the message could not be sent",
+    };
+    format!("{cause} ({})", output.lines().next().unwrap_or_default())
 }
 
 fn run_command(path: &str, message: &AlertMessage) -> Result<(), String> {
@@ -158,5 +171,19 @@ fn full_name(name: &str) -> String {
     match (!name.contains('.')).then(domain).flatten().as_deref().map(str::trim) {
         None | Some("") => name.to_owned(),
         Some(domain) => format!("{name}.{domain}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::curl_failure;
+
+    #[test]
+    fn a_failure_of_curl_begins_with_its_cause() {
+        assert_eq!(
+            curl_failure(Some(28), "curl: (28) x\n000"),
+            "the server did not answer in time (curl: (28) x)"
+        );
+        assert_eq!(curl_failure(None, "curl: x"), "the message could not be sent (curl: x)");
     }
 }
