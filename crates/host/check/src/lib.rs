@@ -305,7 +305,7 @@ fn site(situation: &CheckInput, lines: &mut CheckResults) {
             lines.add(
                 Topic::Site,
                 if one.is_error { Level::Error } else { Level::Warning },
-                one.text(),
+                if one.line.is_some() { format!("site file, {}", one.text()) } else { one.text() },
                 Hint::new(&one.fix, one.remedy.clone().unwrap_or(Fix::CheckSite)),
             );
         }
