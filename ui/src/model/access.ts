@@ -60,7 +60,7 @@ export interface TokenForm {
 }
 
 const NAME = /^[a-z\d][\w.-]{0,63}$/i;
-const NAME_RULE = 'Use up to 64 letters, digits, dots, - and _, and begin with a letter or digit.';
+const NAME_RULE = 'Use up to 64 ASCII letters, digits, dots, - and _, and begin with a letter or digit.';
 
 export function tokenErrors({ name, role, prefix, pools }: TokenForm, taken: readonly string[]): Errors {
   const isCreator = role === 'creator';

@@ -43,6 +43,8 @@ export const POWER_VERBS: Record<PowerAction, string> = {
   resume: 'Resume',
 };
 
+const KEEPS_HARDWARE = 'Hardware changes that need a restart do not take effect. For those, use Restart instead.';
+
 const POWER_NOTES: Record<PowerAction, (vm: string) => string> = {
   start: (vm) => `Starts ${vm}, and keeps it running.`,
   shutdown: (vm) =>
@@ -94,7 +96,7 @@ export function formOf(action: Action): Form {
     ...plain,
     title: `${POWER_VERBS[power]} ${vm}`,
     verb: POWER_VERBS[power],
-    notes: [POWER_NOTES[power](vm)],
+    notes: [POWER_NOTES[power](vm), ...(power === 'reboot' || power === 'reset' ? [KEEPS_HARDWARE] : [])],
   };
   if (power === 'start') return { ...form, proposals: [{ change: 'start', resource: vm }] };
   if (power === 'shutdown') return { ...form, proposals: [{ change: 'stop', resource: vm }] };

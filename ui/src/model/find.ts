@@ -92,6 +92,13 @@ function clusterMaintenance(isOn: boolean): Found {
   return { label: `${title}…`, hint: 'Action', keywords: `${isOn ? 'begin' : 'end'} maintenance mode`, action };
 }
 
+const BULK: Found = {
+  label: 'Select several VMs in the list',
+  hint: 'Page',
+  href: '/?view=list',
+  keywords: 'bulk mass multiple actions migrate migration move start stop shutdown shut down',
+};
+
 function pages(): Found[] {
   const page = (label: string, href: string, keywords: string): Found => ({ label, href, keywords, hint: 'Page' });
   return [
@@ -155,5 +162,7 @@ export function find(view: View, text: string): Found[] {
       ...commands.filter((one) => matches(one, words)).sort((one, other) => isLiteral(other) - isLiteral(one)),
     );
   }
+  // It comes last, so that `migrate` finds the action of a VM first.
+  if (first && matches(BULK, words)) found.push(BULK);
   return [...[...typedMove(view, text), ...found].slice(0, SHOWN_MAXIMUM - forCluster.length), ...forCluster];
 }

@@ -30,8 +30,9 @@ const first = (text: string) => find(view, text)[0];
 
 test("a VM's menu has the daily commands, and a clean-up only after a failure", () => {
   const power = ['Shut down…', 'Reboot…', 'Force off…', 'Reset…', 'Pause…'];
-  expect(daily('wiki')).toEqual(['Console', 'Migrate…', ...power, 'Unmanage…', 'Placement', 'Hardware…']);
-  expect(daily('old')).toEqual(['Console', 'Migrate…', 'Start…', 'Unmanage…', 'Placement', 'Hardware…']);
+  const rest = ['Unmanage…', 'Placement', 'Hardware…', 'Rename…', 'Delete…'];
+  expect(daily('wiki')).toEqual(['Console', 'Migrate…', ...power, ...rest]);
+  expect(daily('old')).toEqual(['Console', 'Migrate…', 'Start…', ...rest]);
   expect(daily('build')).toContain('Clean up failures…');
   expect(daily('frozen')).toContain('Resume…');
 });
@@ -61,6 +62,7 @@ test('the dialog for Pause HA points to Evacuate, and only the hard power action
   expect([power('shutdown').power, power('shutdown').proposals]).toEqual([undefined, stop]);
   expect(power('force-off')).toMatchObject({ isDangerous: true, power: 'force-off', proposals: stop });
   expect(power('reboot')).toMatchObject({ isDangerous: false, power: 'reboot', proposals: [] });
+  expect(power('reboot').notes.join()).toMatch(/do not take effect.*Restart/);
 });
 
 test('what a menu offers can be typed', () => {
@@ -91,6 +93,9 @@ test.each([
   ['datastore', 'Network and storage'],
   ['node', 'host1'],
   ['token', 'API tokens'],
+  ['openapi', 'API tokens'],
+  ['bulk migrate', 'Select several VMs in the list'],
+  ['rename wiki', 'wiki: Rename…'],
   ['log', 'History'],
 ])('a search for "%s" finds %s first', (text, label) => {
   expect(first(text)?.label).toBe(label);

@@ -140,8 +140,9 @@ function ofResource(view: View, resource: string): Item[][] {
         ? [
             { label: 'Hardware…', href: toGuest(id), keywords: 'memory cpu disk resize settings' },
             rare(edit),
+            { label: 'Rename…', href: `${toGuest(id)}#rename`, keywords: 'name' },
             rare({ label: 'Clone…', href: `${toGuest(id)}#clone`, keywords: 'copy' }),
-            rare({ label: 'Delete…', href: `${toGuest(id)}#delete`, keywords: 'remove' }),
+            { label: 'Delete…', href: `${toGuest(id)}#delete`, keywords: 'remove' },
           ]
         : [edit, { label: 'Delete…', action: deletion(id), keywords: 'remove' }]),
     ],

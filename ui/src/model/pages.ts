@@ -28,7 +28,7 @@ export const MAIN_PAGES = [
 export const ADMINISTRATION_PAGES = [
   link('Alerts', '/alerts', ['alerts'], 'alarms notifications email mail webhook'),
   link('Users and roles', '/users', ['users'], 'accounts permissions rights'),
-  link('API tokens', '/tokens', ['tokens'], 'keys automation ansible'),
+  link('API tokens', '/tokens', ['tokens'], 'keys automation ansible rest openapi swagger reference curl'),
   link('Updates', '/updates', ['updates'], 'upgrade patch rolling version'),
   link('Add host', '/hosts/add', ['add-host'], 'new node join cluster'),
 ];

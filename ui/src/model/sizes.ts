@@ -65,7 +65,7 @@ export function diskError(text: string, nowMib = 0): string {
 
 export function nameError(name: string, view: View | null): string {
   if (!/^[a-z][\w.-]{0,63}$/i.test(name))
-    return 'Begin with a letter, and use at most 64 letters, digits, hyphens, underscores and dots.';
+    return 'Begin with a letter, and use at most 64 ASCII letters, digits, hyphens, underscores and dots.';
   const isTaken = [view?.machines, view?.resources].some((all) => all && Object.hasOwn(all, name));
   return isTaken ? `${name} already exists.` : '';
 }

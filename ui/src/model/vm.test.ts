@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import type { Machine, Schemas, View } from './types';
-import { percentText, protectionOf, vmState } from './vm';
+import { awaitsRestart, percentText, protectionOf, vmState } from './vm';
 
 function cluster(vm: Partial<Machine>, host3 = 'online', quorate = true): View {
   return {
@@ -70,4 +70,18 @@ test('what is unknown is never called down or stopped', () => {
 
 test('an availability with any downtime is below 100 %', () => {
   expect([100, 99.9999, 99.99, 0].map(percentText)).toEqual(['100 %', '99.99 %', '99.99 %', '0.00 %']);
+});
+
+test('a resized VM needs a restart until it has restarted, or its host has had time to report', () => {
+  const awaits = (state: string, sinceMs: number, nowMs: number) =>
+    awaitsRestart(
+      { task: 't', atMs: 10, sinceMs: 1 },
+      state,
+      { hosts: ['host1'], since_ms: sinceMs } as Machine,
+      nowMs,
+    );
+  expect(awaits('succeeded', 1, 45_000)).toBe(true);
+  expect(awaits('failed', 1, 20)).toBe(false);
+  expect(awaits('succeeded', 15, 20)).toBe(false);
+  expect(awaits('succeeded', 1, 90_000)).toBe(false);
 });

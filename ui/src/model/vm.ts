@@ -127,3 +127,19 @@ export function osText(guest: Schemas['GuestFacts'] | null | undefined): string 
 
 /** Splits a line of tags. */
 export const parseTags = (text: string) => [...new Set(text.split(/[\s,]+/).filter(Boolean))];
+
+/** An accepted change of hardware that needs a restart. `sinceMs` identifies the run of the VM that lacks it. */
+export interface Resize {
+  task: string;
+  atMs: number;
+  sinceMs: Machine['since_ms'];
+}
+
+/** A host compares its VMs with their definitions every 30 s, and the page asks every 15 s. */
+const REPORTED_WITHIN_MS = 60_000;
+
+/** Whether a VM needs a restart that its host may not have reported yet. */
+export function awaitsRestart(resize: Resize, taskState: string | undefined, vm: Machine, nowMs: number): boolean {
+  const isSameRun = vm.hosts.length > 0 && vm.since_ms === resize.sinceMs;
+  return taskState === 'succeeded' && isSameRun && nowMs - resize.atMs < REPORTED_WITHIN_MS;
+}

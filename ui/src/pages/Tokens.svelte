@@ -20,6 +20,8 @@
   let created = $state.raw<Schemas['TokenSecret'] | null>(null);
   let copied = $state('');
   let secretField = $state<HTMLInputElement>();
+  const isTls = location.protocol === 'https:';
+  const example = `curl ${isTls ? '--cacert ca.pem ' : ''}-H 'Authorization: Bearer SECRET' ${location.origin}/api/v2/vms`;
 
   async function copy(secret: string): Promise<void> {
     secretField?.select();
@@ -139,9 +141,26 @@
       {#if !mayChange}<p class="footnote">Only an administrator can create and revoke tokens.</p>{/if}
     </Card>
   {/if}
+  <Card title="Use the API">
+    <div class="stack">
+      <p>This call lists the VMs. Replace SECRET with the secret of a token.</p>
+      <p><code class="example">{example}</code></p>
+      {#if isTls}<p class="footnote">Copy <code>ca.pem</code> from <code>/etc/hafen/pki</code> on a host.</p>{/if}
+      <div class="actions">
+        <a href="/manual/tasks/api.html" target="_blank">More examples</a>
+        <a href="/manual/reference/api.html" target="_blank">API reference</a>
+        <a href="/api/v1/openapi.json" target="_blank">OpenAPI document</a>
+      </div>
+    </div>
+  </Card>
 </Page>
 
 <style>
+  .example {
+    white-space: normal;
+    overflow-wrap: anywhere;
+    user-select: all;
+  }
   .secret {
     margin-top: var(--s2);
   }

@@ -3,6 +3,7 @@
   import { api } from '../api';
   import { putVm, type VmDetails } from '../api/vm';
   import { asked, messageOf, type Asked } from '../asked.svelte';
+  import { cluster } from '../cluster.svelte';
   import Input from '../forms/Input.svelte';
   import { edited, previewLines, withSettings, type Edits } from '../model/hardware';
   import { toImport } from '../model/route';
@@ -11,6 +12,7 @@
   import Card from '../parts/Card.svelte';
   import Problem from '../parts/Problem.svelte';
   import State from '../parts/State.svelte';
+  import { resizes } from './facts.svelte';
 
   type Props = {
     view: View;
@@ -38,7 +40,9 @@
     if (!isPlain || !needsRestart) {
       const preview = async () => previewLines(name, await putVm(name, etag, wanted, '?dry_run=true'));
       const run = async () => {
-        const { task } = await putVm(name, etag, wanted);
+        const [vm, sinceMs] = [name, view.machines[name]?.since_ms];
+        const { task, needs_restart: isPending } = await putVm(vm, etag, wanted);
+        if (task && isPending) resizes.set(vm, { task: task.id, atMs: cluster.now, sinceMs });
         return task ? { task: task.id } : { message: `${name} already has these settings.` };
       };
       return actions.open({ ...common, kind: 'custom', preview, run });

@@ -32,6 +32,11 @@
     return details.hypervisor === 'qemu' ? ['rename', 'delete'] : ['delete'];
   });
   const chosen = $derived(desk.route && offered.find((one) => `#${one}` === location.hash));
+  let box = $state<HTMLElement>();
+  // A menu leads here, and the card may be below the visible part of the page.
+  $effect(() => {
+    if (chosen) box?.scrollIntoView({ block: 'nearest' });
+  });
   const form = $state({ name: '', withDisks: false });
   const name = $derived(form.name.trim());
   /** Once the change runs, the new name exists. */
@@ -50,7 +55,7 @@
   const next = $derived(chosen === 'delete' ? '/' : toResource(chosen === 'rename' || chosen === 'clone' ? name : vm));
 </script>
 
-<div class={{ cards: chosen }}>
+<div bind:this={box} class={{ cards: chosen }}>
   <Card title="Manage">
     <div class="stack">
       <div class="actions">
@@ -63,7 +68,9 @@
           </button>
         {/each}
       </div>
-      {#if chosen === 'rename'}
+      {#if desk.route && !chosen && ['#rename', '#clone'].includes(location.hash)}
+        <p class="soft">This needs a VM whose definition the cluster keeps.</p>
+      {:else if chosen === 'rename'}
         <Input label="New name" bind:value={form.name} {error} about={isActive ? `This restarts ${vm}.` : ''} />
       {:else if chosen === 'clone'}
         <Input

@@ -84,7 +84,7 @@
   <OpenTasks name={id} migratesTo={vm.state === 'migrating' ? details?.migrates_to : null} />
   {#if details?.pending_restart && (tab === 'summary' || tab === 'hardware')}
     <div class="notice tone-warning actions">
-      <p><b>Restart needed.</b> At its next start, {name} will {details.pending_restart}.</p>
+      <p><b>Restart needed.</b> At its next start, {name} will {details.pending_restart}. A reboot is not enough.</p>
       <button onclick={() => actions.open(actionFor({ change: 'restart', resource: id }))}>Restart…</button>
     </div>
   {/if}

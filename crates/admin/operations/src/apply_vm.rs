@@ -129,6 +129,22 @@ pub struct ApplyState {
     /// The stages that are left. `None` until the request has been checked.
     stages: Option<Vec<Stage>>,
     inner: Option<Inner>,
+    /// Whether the VM keeps running, and gets a part of the change only at its next start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    needs_restart: bool,
+}
+
+impl ApplyState {
+    fn of(stages: Vec<Stage>, is_running: bool) -> Self {
+        let stops = stages.iter().any(|stage| matches!(stage, Stage::Switch(_) | Stage::Restart));
+        let needs_restart = is_running && !stops && stages.iter().any(Stage::needs_restart);
+        Self { stages: Some(stages), inner: None, needs_restart }
+    }
+
+    fn outcome(&self, vm: &str) -> String {
+        let rest = if self.needs_restart { ". They take full effect at its next restart" } else { "" };
+        format!("The settings of {vm} are saved{rest}")
+    }
 }
 
 impl ApplyVm {
@@ -242,7 +258,7 @@ impl ApplyVm {
         Ok(())
     }
 
-    fn checked_stages(&self, context: &mut TaskContext) -> Result<Vec<Stage>, Failure> {
+    fn checked_state(&self, context: &mut TaskContext) -> Result<ApplyState, Failure> {
         let cib = context.cluster().cib(false)?;
         check_grant(&cib, context.user(), &self.name, Some(&self.settings))?;
         let current = configured_vm(&cib, &self.name).map(|vm| vm.settings);
@@ -251,7 +267,7 @@ impl ApplyVm {
         if current.is_some() {
             self.configure(&mut cib.clone())?;
         }
-        Ok(stages)
+        Ok(ApplyState::of(stages, current.is_some_and(|vm| vm.state == RunState::Running)))
     }
 
     /// Does a stage that is a single change, or else returns its procedure. That is recorded before its first step.
@@ -304,11 +320,11 @@ impl Procedure for ApplyVm {
 
     fn step(&self, state: &mut ApplyState, context: &mut TaskContext) -> Result<Flow, Failure> {
         let Some(stages) = &mut state.stages else {
-            state.stages = Some(self.checked_stages(context)?);
+            *state = self.checked_state(context)?;
             return Ok(Flow::Continue);
         };
         let Some(stage) = stages.first() else {
-            return Ok(Flow::Done(format!("{} has its settings", self.name)));
+            return Ok(Flow::Done(state.outcome(&self.name)));
         };
         let flow = match &mut state.inner {
             Some(Inner::Work(work, state)) => work.step(state, context)?,
@@ -413,5 +429,21 @@ impl Procedure for RemoveVm {
 
     fn admission(&self, cib: &Cib, user: &User) -> Admission {
         admit(cib, user, &self.name, None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ApplyState, Stage};
+
+    #[test]
+    fn the_outcome_names_a_pending_restart() {
+        let resize = |cpus| Stage::Resize { memory_mib: Some(384), max_memory_mib: None, cpus };
+        let is_pending =
+            |stages, is_running| ApplyState::of(stages, is_running).outcome("mail").contains("next restart");
+        assert!(is_pending(vec![resize(Some(2))], true));
+        assert!(!is_pending(vec![resize(Some(2))], false));
+        assert!(!is_pending(vec![resize(Some(2)), Stage::Restart], true));
+        assert!(!is_pending(vec![resize(None)], true));
     }
 }

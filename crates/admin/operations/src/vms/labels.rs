@@ -107,7 +107,7 @@ fn add_tag(cib: &mut Cib, vm: &str, name: &str) -> Result<(), Failure> {
         Some(tag) => tag,
         None if check_name(name).is_err() => {
             return refuse(format!(
-                "'{name}' is not a valid tag. Begin with a letter, then up to 63 letters, digits, '-', '_', '.'"
+                "'{name}' is not a valid tag. Use up to 64 ASCII letters (a-z, A-Z), digits, '-', '_' and '.', and begin with a letter"
             ));
         }
         None if cib.document().by_id(name).is_some() => {
