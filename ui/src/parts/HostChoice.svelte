@@ -53,16 +53,16 @@
 
   /** Marks the hosts that another resource would have to leave. A failed preview shows when its host is chosen. */
   async function withEffects(all: Target[]): Promise<Target[]> {
-    const marked = new Map<string, Target>();
+    const marked: Target[] = [];
     let rules: Sentence[] | undefined;
     for (const target of ranked(all, free).slice(0, PREVIEWED_MAXIMUM)) {
       const lines = displaced(target, await effectsOf(target).catch(() => []));
       if (lines.length) {
         rules ??= await readRules().catch(() => []);
-        marked.set(target.host, withDisplaced(target, lines, rules));
+        marked.push(withDisplaced(target, lines, rules));
       } else if (isLarge(view)) break;
     }
-    return all.map((target) => marked.get(target.host) ?? target);
+    return all.map((target) => marked.find(({ host }) => host === target.host) ?? target);
   }
 
   let picked = $state(untrack(() => action.host));

@@ -1,1 +1,1 @@
-import{Dr as e,t}from"./frame.js";e(t,{target:document.body});
+import{Or as e,t}from"./frame.js";e(t,{target:document.body});
