@@ -121,6 +121,7 @@ const PAGE_KEYS: Record<string, (name: string) => void> = {
     const wrong = [...document.querySelectorAll<HTMLElement>('.wrong li, .problems li, .vm.down')];
     const at = wrong.findIndex((one) => one.contains(document.activeElement));
     const next = wrong[(at + 1) % wrong.length];
-    (next?.querySelector<HTMLElement>('a, button') ?? next)?.focus();
+    const first = (selector: string) => next?.querySelector<HTMLElement>(selector);
+    (first('.actions :is(a, button)') ?? first('a, button') ?? next)?.focus();
   },
 };

@@ -75,6 +75,7 @@ test('migrate a VM, and undo it', async () => {
   await keyboard.press('Enter');
   await inDialog('Migrate').waitFor();
   await keyboard.press('Escape');
+  await dialog(page).waitFor({ state: 'detached' });
   assert.ok(await hasFocus(row(page, 'vm1')), 'the focus is back on the VM');
   await command(`migrate vm1 to ${to}`);
   await run('Migrate');

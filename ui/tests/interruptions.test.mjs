@@ -106,10 +106,8 @@ test('a host without quorum calls no VM down that it cannot see', async () => {
   await row(page, 'vm1').getByText('unknown').waitFor();
   assert.equal(await row(page, 'vm1').locator('.red').count(), 0);
   assert.doesNotMatch(await page.locator('.problems').innerText(), /vm1/);
-  // After a reboot it does not even know where they were.
+  // The others fence it as soon as they can. After that reboot, it does not even know where the VMs were.
   hafen('lab', 'power', 'host1', '--delay-ms', '0');
-  hafen('lab', 'kill', 'host1');
-  hafen('lab', 'boot', 'host1');
   await row(page.getByRole('region', { name: 'Not on a reachable host' }), 'vm1')
     .getByText('unknown')
     .waitFor();

@@ -84,12 +84,14 @@
     const [only] = proposals;
     press = null;
     moving.end();
-    if (move && first) void focusRow(first);
+    const focused = move && first ? focusRow(first) : Promise.resolve();
     if (move) desk.go(moving.back);
     if (!only) return;
     const who = proposals.length === 1 && 'resource' in only ? only.resource : `${proposals.length} VMs`;
     const title = `Migrate ${who} to ${host}`;
-    actions.open({ kind: 'proposals', title, verb: 'Migrate', proposals, onaccepted: () => selection.clear() });
+    const onaccepted = () => selection.clear();
+    // A dialog returns the focus to where it was when it opened.
+    void focused.then(() => actions.open({ kind: 'proposals', title, verb: 'Migrate', proposals, onaccepted }));
   }
 
   const cardAt = ({ clientX, clientY }: PointerEvent) =>
