@@ -13,13 +13,13 @@
   /** A delivery can take 30 s, and the server gives a user only a few threads. */
   const PARALLEL_MAXIMUM = 3;
   /** By host: the error, null for a success, or undefined while it is being sent. */
-  let results = $state<Record<string, { error?: string | null }>>({});
+  const results = $state<Record<string, { error?: string | null }>>({});
   let isOpen = true;
   const untested = $derived(Object.keys(view.hosts).filter((host) => !Object.hasOwn(results, host)));
 
   function send(hosts: readonly string[]): void {
     const queue = [...hosts];
-    results = { ...results, ...Object.fromEntries(queue.map((host) => [host, {}])) };
+    for (const host of queue) results[host] = {};
     const work = async () => {
       for (let host = queue.shift(); host !== undefined && isOpen; host = queue.shift()) {
         results[host] = { error: await alerts.test(target, host).then(({ error }) => error ?? null, messageOf) };
