@@ -2,10 +2,11 @@
 //!
 //! Only a running daemon can witness that such a host has started nothing ([`super::down_evidence`]), so a restart of the only witness
 //! would otherwise cause another fencing. The knowledge is restored only if Corosync's ring is still the same. Then this host has
-//! had quorum all the time, and the other host has not joined.
+//! had quorum all the time, and the other host has not joined. Nor has it gone on alone, which would have reset this host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_api::lease::Leave;
 use hafen_protocol::message::StateVersion;
 use hafen_protocol::view::RingId;
 use hafen_protocol::{HostId, View};
@@ -33,6 +34,10 @@ pub struct HostsOff {
 impl Node {
     /// Returns the record to store for the next daemon, if there is one.
     pub(crate) fn hosts_off(&self) -> Option<HostsOff> {
+        // A host that runs nothing releases its lease with its daemon. The other can then prove it off without a reset.
+        if self.replica.properties().lease.is_some() && self.lease_leave() == Some(Leave::Released) {
+            return None;
+        }
         let view = self.membership.view.as_ref().filter(|_| self.witnesses_now() && !self.link.is_alone())?;
         let is_off = |(host, record): &(&HostId, &HostRecord)| {
             matches!(record.state(), HostState::Down { .. }) && !view.hosts.contains(host)
