@@ -127,7 +127,12 @@ fn refuse_dlm_over_tcp(host: &Host, conf: &CorosyncConf) -> Result<(), HostError
     if conf.dlm_uses_sctp() {
         return Ok(());
     }
-    match running_dlm(host)? {
+    let dlm = match running_dlm(host) {
+        // Links can be added while Hafen is stopped.
+        Err(_) if hafen_system::surroundings::processes_named(&host.paths, "dlm_controld").is_empty() => None,
+        found => found?,
+    };
+    match dlm {
         Some(dlm) => Err(HostError::state(
             "the DLM runs over TCP, which takes only one link",
             stop_dlm_hint(&dlm, "Add the link"),
@@ -238,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn no_second_link_is_added_while_the_state_of_the_dlm_is_unknown() {
+    fn no_second_link_is_added_while_the_dlm_runs_without_the_daemon() {
         let root = tempfile::tempdir().expect("a folder");
         let host = Host::this(hafen_system::Paths::new(root.path())).expect("a host without a daemon");
         let mut conf = conf();
@@ -246,6 +251,10 @@ mod tests {
         for link in [1, 6, 7] {
             conf.remove_link(link);
         }
+        assert!(next_number(&host, &conf).is_ok());
+        std::fs::create_dir_all(host.paths.at("/proc/9")).expect("created");
+        std::fs::write(host.paths.at("/proc/9/comm"), "dlm_controld\n").expect("written");
+        std::os::unix::fs::symlink("/usr/sbin/dlm_controld", host.paths.at("/proc/9/exe")).expect("linked");
         assert!(next_number(&host, &conf).is_err());
     }
 }
