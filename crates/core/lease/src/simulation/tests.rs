@@ -23,7 +23,7 @@ const MISTAKES: [(Mistake, u64); 20] = [
     (Mistake::IgnoreExclusion, 4),
     (Mistake::JudgeBeforeExclusion, 41),
     (Mistake::IgnoreLastAnswer, 8),
-    (Mistake::OneVoterSuffices, 39),
+    (Mistake::OneVoterSuffices, 388),
     (Mistake::NoMargin, 17),
     (Mistake::OwnLeaseTime, 17),
     (Mistake::ReadOneCopy, 2),
