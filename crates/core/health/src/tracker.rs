@@ -90,7 +90,11 @@ impl Bridge {
             state = BridgeState::Unknown;
         }
         if state != BridgeState::Unknown {
-            self.record(state, isolated_ms.map_or(0, |isolated_ms| isolated_ms + HEARD_FOR_MS), now_ms);
+            let noticed_after_ms = match state {
+                BridgeState::Isolated | BridgeState::NoGateway => isolated_ms.unwrap_or(0) + HEARD_FOR_MS,
+                _ => 0,
+            };
+            self.record(state, noticed_after_ms, now_ms);
         }
         self.is_distrusted &= self.timeline.has_failed_within(BRIDGE_TRUSTED_AFTER_MS, now_ms);
         let (for_ms, failing_ms) = self.timeline.durations_ms(now_ms);

@@ -104,8 +104,10 @@ impl Bridge {
             .gateway
             .as_mut()
             .map(|(address, channel)| channel.listen(|payload| frames::is_arp_reply(payload, *address, mac)));
-        // Frames that arrive show that the uplink works, and are much cheaper than sysfs.
-        if is_inspection_due || heard_host != Some(true) || heard_gateway == Some(false) {
+        // Frames that arrive are much cheaper than an inspection, but may be from before the loss of the carrier.
+        let has_lost_carrier = || self.interface.as_ref().is_some_and(|(_, one)| one.has_lost_carrier());
+        if is_inspection_due || heard_host != Some(true) || heard_gateway == Some(false) || has_lost_carrier()
+        {
             self.inspect(addresses);
         }
         let Some((name, interface)) = &self.interface else { return };

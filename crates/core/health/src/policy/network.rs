@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::evidence::Evidence;
 use super::moves::{self, Moves};
 use super::situation::{AvoidReason, Decision, HostFacts, Situation, Trials};
-use crate::timings::CONFIRMED_AFTER_MS;
+use crate::timings::{CONFIRMED_AFTER_MS, URGENT_REPORT_EVERY_MS};
 use crate::{BridgeFault, BridgeReading, BridgeState, Obstacle, OnNetworkLoss, Response, VmNeeds};
 
 fn is_suspect(reading: &BridgeReading) -> bool {
@@ -59,6 +59,17 @@ fn compare(situation: &Situation<'_>, needs: &VmNeeds, own: &HostFacts, other: &
     best_fault.max(all)
 }
 
+/// Returns the best evidence, unless a host lacks only its next report. Otherwise the first host to report would get all VMs,
+/// and those that prefer another would move twice. A host that has stopped reporting is not awaited.
+fn deciding_evidence(situation: &Situation<'_>, compared: &[(&String, Evidence)]) -> Evidence {
+    let awaited = compared.iter().filter(|(host, evidence)| {
+        matches!(evidence, Evidence::After(1..=URGENT_REPORT_EVERY_MS))
+            && situation.hosts.get(*host).is_some_and(HostFacts::is_fresh)
+    });
+    let best = compared.iter().map(|(_, evidence)| *evidence).min();
+    awaited.map(|(_, evidence)| *evidence).max().or(best).unwrap_or(Evidence::None)
+}
+
 /// The VMs that should move, and the responses for the others whose bridge fails.
 #[derive(Default)]
 struct Candidates {
@@ -79,7 +90,7 @@ fn candidates(situation: &Situation<'_>, trials: &mut dyn Trials) -> Candidates 
         let compared =
             situation.others(host).map(|(name, other)| (name, compare(situation, needs, own, other)));
         let compared: Vec<(&String, Evidence)> = compared.collect();
-        let best = compared.iter().map(|(_, evidence)| *evidence).min().unwrap_or(Evidence::None);
+        let best = deciding_evidence(situation, &compared);
         let mut obstacles = situation.general_obstacles();
         obstacles.extend(
             (needs.on_network_loss == OnNetworkLoss::Wait).then(|| Obstacle::SetToWait { vm: id.clone() }),

@@ -170,4 +170,11 @@ impl Decision {
         self.status.storage_faults.iter().any(|fault| !fault.vms.is_empty())
             || self.status.bridge_faults.iter().any(|fault| fault.state.is_fault() && !fault.vms.is_empty())
     }
+
+    /// Whether the wait for a failed bridge ends within seconds. The moves need reports from after its end, so each delay of a
+    /// report then adds to the outage.
+    pub fn is_about_to_move(&self) -> bool {
+        let mut responses = self.status.bridge_faults.iter().map(|fault| &fault.response);
+        responses.any(|response| matches!(response, crate::Response::Waiting { seconds_left: 1..=3 }))
+    }
 }

@@ -85,3 +85,12 @@ fn flaps_add_up_only_if_they_are_close_together() {
         assert!(!host.bridge(1, Uplink::Up, true).is_distrusted);
     }
 }
+
+#[test]
+fn the_silence_of_a_gateway_counts_from_its_last_answer() {
+    let mut host = Host::default();
+    host.bridge(5, Uplink::Up, true);
+    let sample = BridgeSample { uplink: Uplink::Up, hears_hosts: Some(false), hears_gateway: Some(false) };
+    let samples = Samples { bridges: [("br0".to_owned(), sample)].into(), ..Samples::default() };
+    assert_eq!(host.sample(2, &samples).bridges["br0"].failing_ms, HEARD_FOR_MS + 1_000);
+}

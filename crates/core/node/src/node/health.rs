@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hafen_health::{
-    Decision, Directive, FIRST_RESULTS_MS, HealthReport, HealthStatus, Inventory, Policy, Samples, Tracker,
-    URGENT_REPORT_EVERY_MS,
+    Decision, Directive, FIRST_RESULTS_MS, HealthReport, HealthStatus, Inventory, Policy, SAMPLES_EVERY_MS,
+    Samples, Tracker, URGENT_REPORT_EVERY_MS,
 };
 use hafen_protocol::{HostId, MemberId, Message, ViewId};
 use hafen_site_config::InventoryReader;
@@ -132,10 +132,11 @@ impl Node {
 
     pub(super) fn health_delivered(&mut self, from: MemberId, report: HealthReport) {
         let now_ms = self.now.monotonic_ms;
+        let is_awaited = self.is_coordinator() && self.health.decision.is_about_to_move();
         let peer = self.health.peers.entry(from).or_insert(Peer { first_seen_ms: now_ms, report: None });
-        // Durations alone change no plan before the next samples, which come within a second.
+        // Other changes of durations can wait for the next samples, which come within a second.
         self.health.is_outdated |=
-            peer.report.as_ref().is_none_or(|(last, _)| !last.has_same_states(&report));
+            is_awaited || peer.report.as_ref().is_none_or(|(last, _)| !last.has_same_states(&report));
         let earlier = peer.report.take().map(|(last, _)| last).unwrap_or_default();
         // Alerts and incidents need these events on the other hosts too, since the sender may be fenced for them.
         let sender = self.replica.hosts.get(&from.host).filter(|record| record.uname != self.identity.uname);
@@ -190,7 +191,12 @@ impl Node {
         let Some(view) = self.membership.view.as_ref().map(|view| view.id()) else { return };
         let is_due = match &health.sent {
             Some((sent_in, sent, at_ms)) if *sent_in == view => {
-                let is_old = || now_ms + EARLY_MS >= at_ms + URGENT_REPORT_EVERY_MS;
+                let every_ms = if health.decision.is_about_to_move() {
+                    SAMPLES_EVERY_MS
+                } else {
+                    URGENT_REPORT_EVERY_MS
+                };
+                let is_old = || now_ms + EARLY_MS >= at_ms + every_ms;
                 health.sampled_ms == now_ms
                     && (!sent.has_same_states(&health.own) || health.decision.is_urgent() && is_old())
             }

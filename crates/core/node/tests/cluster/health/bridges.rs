@@ -37,6 +37,33 @@ fn vms_leave_a_host_without_an_uplink_or_a_vlan_and_return_five_minutes_after_th
 }
 
 #[test]
+fn vms_leave_as_soon_as_the_fault_has_lasted_for_ten_seconds() {
+    let mut site = Site::new(3);
+    site.bridges.insert(1, NO_CARRIER);
+    site.pass(10);
+    site.assert_nothing_done();
+    // The next samples are the first from after the wait.
+    site.pass(1);
+    assert!(site.count("migrate_to") > 0, "{}", site.world.story());
+}
+
+#[test]
+fn a_vm_waits_for_the_report_of_the_host_that_it_prefers_but_not_for_ever() {
+    for (reports_again, host) in [(true, 3), (false, 2)] {
+        let mut site = Site::with(3, "", r#"<rsc_location id="second" rsc="db" node="host3" score="50"/>"#);
+        site.bridges.insert(1, NO_CARRIER);
+        site.pass(10);
+        site.stalled.insert(3);
+        site.pass(2);
+        if reports_again {
+            site.stalled.clear();
+        }
+        site.until(10, |site| site.host_of("db") > 1);
+        assert_eq!((site.host_of("db"), site.count("migrate_to db")), (host, 1), "{}", site.world.story());
+    }
+}
+
+#[test]
 fn a_link_that_flaps_causes_one_move_at_most() {
     for (seconds, moves) in [(5, 0), (15, 1)] {
         let mut site = Site::new(3);
