@@ -33,7 +33,14 @@
     'colocation',
     'order',
   ]);
-  const COMMON = ['stonith-enabled', 'no-quorum-policy', 'maintenance-mode', 'placement-strategy'];
+  const COMMON = [
+    'stonith-enabled',
+    'no-quorum-policy',
+    'maintenance-mode',
+    'placement-strategy',
+    'storage-loss-timeout',
+    'bridge-probes',
+  ];
 </script>
 
 <Waiting on={found} what="the form" />

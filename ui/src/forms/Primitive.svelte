@@ -2,7 +2,7 @@
   import { untrack } from 'svelte';
 
   import { asked } from '../asked.svelte';
-  import { agentOf, freeId, idOf, isDevice, kindOf, parts, word } from '../model/language';
+  import { agentOf, freeId, idOf, isDevice, isMachine, kindOf, parts, word } from '../model/language';
   import { advised } from '../model/seeds';
   import type { Vocabulary } from '../model/types';
   import Loading from '../parts/Loading.svelte';
@@ -24,6 +24,7 @@
     'target-role',
     'resource-stickiness',
     ...(agent.value?.actions.some((one) => one.name === 'migrate_to') ? ['allow-migrate'] : []),
+    ...(isMachine(words) ? ['on-storage-loss', 'on-network-loss'] : []),
   ]);
 
   /** The parameters that are shown at first: all of a short list, or those that most fence devices need. */

@@ -6,10 +6,11 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_agent_runner::{AgentClass, AgentName};
+use hafen_api::health::{ON_NETWORK_LOSS, ON_STORAGE_LOSS};
 use hafen_cib::Cib;
 use hafen_cib::catalogue::{self, OptionMetadata};
 use hafen_cib::metadata::Parameter;
-use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionType};
+use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionInfo, OptionType, RESOURCE_OPTIONS};
 use hafen_cib::secrets::is_secret;
 use hafen_crm_language::Filter;
 use hafen_operations::hiding;
@@ -21,6 +22,18 @@ use super::proposals::{ProposalsRequest, change_preview};
 use crate::access::User;
 use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
+
+/// Hafen's own meta attributes that have no other form, as name and description.
+const OWN_META: &[(&str, &str)] = &[
+    (
+        ON_STORAGE_LOSS,
+        "For a VM whose storage fails only on its host: restart fences that host, and starts the VM on another. If this is not set, the VM waits",
+    ),
+    (
+        ON_NETWORK_LOSS,
+        "For a VM whose bridge fails on its host and works on another: whether it migrates live. If this is not set, it migrates",
+    ),
+];
 
 /// Limit of completion candidates in a reply.
 const CANDIDATES_MAXIMUM: usize = 50;
@@ -162,8 +175,8 @@ fn of_option(option: &OptionMetadata) -> Field {
     }
 }
 
-fn of_own_option(&(name, about): &(&str, &str)) -> Option<Field> {
-    let option = options::find(CLUSTER_OPTIONS, name)?;
+fn of_own_option(table: &'static [OptionInfo], &(name, about): &(&str, &str)) -> Option<Field> {
+    let option = options::find(table, name)?;
     let (kind, choices) = match option.values {
         OptionType::Select(choices) => ("select", choices),
         OptionType::Duration => ("duration", &[][..]),
@@ -205,8 +218,10 @@ pub(crate) async fn vocabulary(
 ) -> Result<Json<Vocabulary>, ApiError> {
     let agents = console.block(&user, |_| Ok(editors::agents().into_iter().collect())).await?;
     let [cluster, resource] = [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option));
-    let (cluster, resource) =
-        (cluster.chain(OWN_OPTIONS.iter().filter_map(of_own_option)).collect(), resource.collect());
+    let cluster =
+        cluster.chain(OWN_OPTIONS.iter().filter_map(|one| of_own_option(CLUSTER_OPTIONS, one))).collect();
+    let resource =
+        resource.chain(OWN_META.iter().filter_map(|one| of_own_option(RESOURCE_OPTIONS, one))).collect();
     Ok(Json(Vocabulary { agents, cluster, resource }))
 }
 
