@@ -39,6 +39,13 @@ pub(crate) fn is_draining() -> bool {
     })
 }
 
+/// Whether a bridge of VMs fails on this host.
+pub(crate) fn has_failed_bridge() -> bool {
+    status().is_some_and(|status| {
+        status.health.bridge_faults.iter().any(|fault| fault.host == status.host && fault.state.is_fault())
+    })
+}
+
 /// Has the cluster keep a VM off whose guest has shut down. Returns false if its setting says otherwise, or nothing was stored.
 pub(crate) fn keep_off(resource: &str) -> bool {
     let origin = format!("shutdown inside the guest {resource}");

@@ -5,7 +5,7 @@
 //! step acts on its own host and reports what it finds there, and the cluster decides which copy continues. Two running copies
 //! would corrupt the disks.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
+use hafen_system::network::resolve;
 use hafen_vm_definition::{Disk, Requirement};
 
 use super::daemon;
@@ -33,11 +34,29 @@ const STREAMS: u32 = 4;
 /// several encrypted connections breaks.
 const STREAMS_FROM_QEMU: u32 = 9;
 const ABORT_INTERVAL: Duration = Duration::from_millis(200);
+const LIBVIRT_TLS_PORT: u16 = 16514;
+/// The time that the target has to accept a connection on one link.
+const LINK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Returns a host's first Corosync address, because its name need not resolve.
+/// Returns a host's first Corosync address, because its name need not resolve. While a bridge of this host fails, that link may
+/// be on the same dead cable, so the others are tried too.
 fn address_of(host: &str) -> Option<String> {
     let conf: CorosyncConf = std::fs::read_to_string(Paths::default().corosync_conf()).ok()?.parse().ok()?;
-    conf.node(host)?.addresses.into_values().next().map(in_uri)
+    let has_choice = conf.main_links().len() > 1 && cluster::has_failed_bridge();
+    choose_address(&conf, host, |address| has_choice && accepts_connection(address)).map(in_uri)
+}
+
+/// Returns the address on the first main link that works, or else the first address. A fallback link never carries a migration,
+/// which would starve the storage.
+fn choose_address(conf: &CorosyncConf, host: &str, works: impl Fn(&str) -> bool) -> Option<String> {
+    let addresses = conf.node(host)?.addresses;
+    let mut main = conf.main_links().into_iter().filter_map(|link| addresses.get(&link));
+    main.find(|address| works(address)).or(addresses.values().next()).cloned()
+}
+
+fn accepts_connection(address: &str) -> bool {
+    let socket = resolve(address, LIBVIRT_TLS_PORT).ok().and_then(|all| all.first().copied());
+    socket.is_some_and(|socket| TcpStream::connect_timeout(&socket, LINK_TIMEOUT).is_ok())
 }
 
 fn in_uri(address: String) -> String {
@@ -271,6 +290,17 @@ mod tests {
     fn the_memory_goes_over_the_migration_network() {
         let route = route(&Parameters::default(), "b", "10.0.0.2", "fd05::2".parse().ok());
         assert_eq!((&*route.uri, &*route.parameters[0].1), ("qemu+tls://10.0.0.2/system", "tcp://[fd05::2]"));
+    }
+
+    #[test]
+    fn a_dead_first_link_is_replaced_by_a_main_link_only() {
+        let text = "hafen {\n link1: storage\n}\nnodelist {\n node {\n name: b\n nodeid: 2\n\
+                    ring0_addr: 10.0.0.2\n ring1_addr: 10.0.1.2\n ring2_addr: 10.0.2.2\n }\n}\n";
+        let conf: CorosyncConf = text.parse().expect("a configuration");
+        let chosen = |working: &[&str]| choose_address(&conf, "b", |address| working.contains(&address));
+        assert_eq!(chosen(&["10.0.0.2", "10.0.2.2"]).as_deref(), Some("10.0.0.2"));
+        assert_eq!(chosen(&["10.0.1.2", "10.0.2.2"]).as_deref(), Some("10.0.2.2"));
+        assert_eq!(chosen(&["10.0.1.2"]).as_deref(), Some("10.0.0.2"));
     }
 
     #[test]
