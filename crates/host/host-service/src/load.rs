@@ -38,8 +38,8 @@ pub(crate) fn sample(state: &mut SessionState, _: SampleLoad) -> Result<BTreeMap
     let deadline = Deadline::after(SAMPLE_TIMEOUT);
     let has_xen = copies.values().any(|(backend, _)| matches!(backend, Backend::Xen(..)));
     let of_xen = if has_xen { Xl { deadline }.guests()? } else { Vec::new() };
-    let names = copies.values().filter_map(|(backend, _)| match backend {
-        Backend::Libvirt(name) => Some(name.as_str()),
+    let names = copies.values().filter_map(|(backend, copy)| match backend {
+        Backend::Libvirt(name) => Some((name.as_str(), storage_bytes(root, pid_of(copy)))),
         Backend::Xen(..) | Backend::Qemu(_) => None,
     });
     let of_libvirt = state.statistics.read(&names.collect(), deadline);
@@ -66,6 +66,12 @@ pub(crate) fn plan_host_loss(_: PlanHostLoss) -> Result<HostLossReport, String> 
 
 fn process_file(root: &Path, pid: u32, name: &str) -> Option<String> {
     fs::read_to_string(root.join(format!("proc/{pid}/{name}"))).ok()
+}
+
+/// Returns the bytes that a process has read from and written to storage.
+fn storage_bytes(root: &Path, pid: u32) -> Option<u64> {
+    let io = process_file(root, pid, "io")?;
+    proc_value(&io, "read_bytes")?.checked_add(proc_value(&io, "write_bytes")?)
 }
 
 /// Reads the CPU time and memory of a QEMU. `None` if it has ended.

@@ -4,10 +4,12 @@
 //! QEMU read the size of each image, so a dead share with only an ISO file would freeze a healthy VM. The call for one domain
 //! reads only QEMU's counters.
 //!
+//! That call is most of libvirtd's cost, so a domain whose disks are idle is asked less often.
+//!
 //! A call to a hung QEMU occupies one of libvirtd's few workers until QEMU answers, even after its connection is closed. So such a
 //! connection is kept, and its domain is skipped until the reply has come.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hafen_sys::Deadline;
@@ -29,6 +31,8 @@ const DISK_COUNTERS_MAXIMUM: u32 = 16;
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Limit of unanswered calls for disk counters. By default, libvirtd has 20 workers.
 const STALLED_MAXIMUM: usize = 2;
+/// Limit of the samples in a row that repeat the counters of idle disks.
+const REPEATS_MAXIMUM: u32 = 5;
 
 /// Numbers by libvirt's names, such as `rd_bytes` or `net.0.rx.bytes`.
 type Numbers = BTreeMap<String, u64>;
@@ -55,17 +59,54 @@ impl DomainCounters {
     }
 }
 
+/// QEMU's last answer about the disks in one run of a domain.
+#[derive(Default)]
+struct LastAnswer {
+    run: u32,
+    disks: Numbers,
+    /// The kernel's count of the process's I/O just before the answer.
+    process_bytes: Option<u64>,
+    /// The number of samples that may still repeat it.
+    repeats_left: u32,
+    /// Whether the disks have had I/O that the kernel did not count, as from the page cache or on Ceph.
+    has_hidden_io: bool,
+}
+
+impl LastAnswer {
+    /// Returns the counters again, if the disks were idle and the process has done no I/O since.
+    fn repeat(&mut self, process_bytes: Option<u64>) -> Option<Numbers> {
+        self.repeats_left =
+            self.repeats_left.checked_sub(1).filter(|_| process_bytes == self.process_bytes)?;
+        Some(self.disks.clone())
+    }
+
+    fn record(&mut self, disks: &Numbers, process_bytes: Option<u64>) {
+        let is_idle = *disks == self.disks;
+        self.has_hidden_io |= !is_idle && !self.disks.is_empty() && process_bytes == self.process_bytes;
+        let may_repeat = is_idle && !self.has_hidden_io && process_bytes.is_some();
+        self.repeats_left = if may_repeat { REPEATS_MAXIMUM } else { 0 };
+        self.disks.clone_from(disks);
+        self.process_bytes = process_bytes;
+    }
+}
+
 /// The reader of counters. It remembers the calls that libvirtd has not answered yet.
 #[derive(Default)]
 pub struct Statistics {
     stalled_bulk_call: Option<Client>,
     /// By domain name.
     stalled: BTreeMap<String, Client>,
+    answers: BTreeMap<String, LastAnswer>,
 }
 
 impl Statistics {
     /// Returns the counters of the named domains, as far as libvirtd reports them. No call begins after the deadline.
-    pub fn read(&mut self, names: &BTreeSet<&str>, deadline: Deadline) -> BTreeMap<String, DomainCounters> {
+    /// Each name comes with the bytes that its process has read from and written to storage, if those are known.
+    pub fn read(
+        &mut self,
+        names: &BTreeMap<&str, Option<u64>>,
+        deadline: Deadline,
+    ) -> BTreeMap<String, DomainCounters> {
         self.read_from(
             || Client::open(QEMU_URI, Deadline::after(CALL_TIMEOUT)).ok(),
             names,
@@ -77,12 +118,13 @@ impl Statistics {
     fn read_from(
         &mut self,
         mut open: impl FnMut() -> Option<Client>,
-        names: &BTreeSet<&str>,
+        names: &BTreeMap<&str, Option<u64>>,
         timeout: Duration,
         deadline: Deadline,
     ) -> BTreeMap<String, DomainCounters> {
         self.stalled_bulk_call.take_if(|client| client.0.has_input());
         self.stalled.retain(|_, client| !client.0.has_input());
+        self.answers.retain(|name, _| names.contains_key(name.as_str()));
         let mut counters = BTreeMap::new();
         if names.is_empty() || self.stalled_bulk_call.is_some() {
             return counters;
@@ -95,18 +137,26 @@ impl Statistics {
                 return counters;
             }
         };
-        for (domain, general) in
-            domains.into_iter().filter(|(domain, _)| names.contains(domain.name.as_str()))
-        {
+        for (domain, general) in domains {
+            let Some(&process_bytes) = names.get(domain.name.as_str()) else { continue };
+            let last = self.answers.entry(domain.name.clone()).or_default();
+            if last.run != domain.id() {
+                *last = LastAnswer { run: domain.id(), ..LastAnswer::default() };
+            }
             // A domain that starts or arrives is paused, and a call would wait for the end of that.
             let may_ask = general.get("state.state") == Some(&STATE_RUNNING)
                 && !self.stalled.contains_key(&domain.name)
                 && self.stalled.len() < STALLED_MAXIMUM
                 && !deadline.has_passed();
             let mut disks = Numbers::new();
-            if may_ask && let Some(mut client) = connection.take().or_else(&mut open) {
+            if may_ask && let Some(same) = last.repeat(process_bytes) {
+                disks = same;
+            } else if may_ask && let Some(mut client) = connection.take().or_else(&mut open) {
                 match client.until(Deadline::after(timeout)).disk_statistics(&domain) {
-                    Ok(numbers) => (disks, connection) = (numbers, Some(client)),
+                    Ok(numbers) => {
+                        last.record(&numbers, process_bytes);
+                        (disks, connection) = (numbers, Some(client));
+                    }
                     Err(CallError::Refused { .. }) => connection = Some(client),
                     Err(CallError::Silent) => drop(self.stalled.insert(domain.name.clone(), client)),
                     Err(CallError::Dead(_) | CallError::Garbled) => {}
@@ -199,6 +249,29 @@ mod tests {
     }
 
     #[test]
+    fn only_disks_that_the_kernel_shows_idle_are_asked_less_often() {
+        // Each sample has the disks' bytes and the process's. Asserts that none is wrong, and returns the number of calls.
+        let calls = |samples: &[(u64, Option<u64>)]| {
+            let (mut last, mut calls) = (LastAnswer::default(), 0);
+            for &(bytes, process_bytes) in samples {
+                let disks = Numbers::from([("wr_bytes".to_owned(), bytes)]);
+                if let Some(same) = last.repeat(process_bytes) {
+                    assert_eq!(same, disks);
+                } else {
+                    last.record(&disks, process_bytes);
+                    calls += 1;
+                }
+            }
+            calls
+        };
+        let (idle, busy, hidden) = ((1, Some(1)), (2, Some(2)), (2, Some(1)));
+        assert_eq!(calls(&[idle; 14]), 4);
+        assert_eq!(calls(&[idle, idle, idle, busy]), 3);
+        assert_eq!(calls(&[idle, hidden, hidden, hidden]), 4);
+        assert_eq!(calls(&[(1, None); 4]), 4);
+    }
+
+    #[test]
     fn hung_domains_occupy_few_workers_and_leave_gaps() {
         let (hung, mut statistics) = (Hung::default(), Statistics::default());
         let mut read = |names: &[&str]| {
@@ -207,7 +280,7 @@ mod tests {
                 std::thread::spawn(move || serve(theirs, &hung));
                 Some(Client(Wire::new(ours, Deadline::after(Duration::ZERO))))
             };
-            let names = names.iter().copied().collect();
+            let names = names.iter().map(|name| (*name, None)).collect();
             statistics.read_from(open, &names, CALL_TIMEOUT, Deadline::after(Duration::from_secs(600)))
         };
         let waiting = || hung.lock().expect("not poisoned").len();
