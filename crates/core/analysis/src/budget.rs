@@ -308,7 +308,7 @@ fn lease_part(duration_ms: u64) -> RecoveryStep {
 }
 
 /// Returns the devices that can fence a host, level by level. Without a topology each device is its own level, and those that
-/// list the host come first. Levels with a name pattern count for every host.
+/// list the host come first. Levels with a name pattern count for every host. The list ends where the topology places the lease.
 #[must_use]
 pub fn levels_for<'a>(cib: &'a Cib, uname: &str) -> Vec<Vec<FencingDevice<'a>>> {
     let counts = |device: &FencingDevice<'_>| {
@@ -318,9 +318,13 @@ pub fn levels_for<'a>(cib: &'a Cib, uname: &str) -> Vec<Vec<FencingDevice<'a>>> 
         .fencing_devices()
         .filter(|device| device.is_enabled() && counts(device) && device.may_target(uname))
         .collect();
-    let mut levels: Vec<(u32, Vec<FencingDevice<'a>>)> = cib
-        .fencing_levels()
-        .filter(|level| level.is_for(cib, uname).unwrap_or(true))
+    let own = || cib.fencing_levels().filter(move |level| level.is_for(cib, uname).unwrap_or(true));
+    let has_lease = cib.counts_on_lease() && !is_managed(cib, uname);
+    let lease_index = own()
+        .filter(|level| has_lease && level.devices().eq([LEASE_DEVICE]))
+        .filter_map(|level| level.index())
+        .min();
+    let mut levels: Vec<(u32, Vec<FencingDevice<'a>>)> = own()
         .map(|level| {
             let devices =
                 level.devices().filter_map(|id| usable.iter().copied().find(|device| device.id() == id));
@@ -328,7 +332,8 @@ pub fn levels_for<'a>(cib: &'a Cib, uname: &str) -> Vec<Vec<FencingDevice<'a>>> 
         })
         .filter(|(_, devices): &(u32, Vec<_>)| !devices.is_empty())
         .collect();
-    if !levels.is_empty() {
+    if !levels.is_empty() || lease_index.is_some() {
+        levels.retain(|(index, _)| lease_index.is_none_or(|lease_index| *index < lease_index));
         levels.sort_by_key(|(index, _)| *index);
         return levels.into_iter().map(|(_, devices)| devices).collect();
     }

@@ -61,6 +61,22 @@ fn the_lease_counts_from_the_death_of_the_host_and_comes_after_devices() {
 }
 
 #[test]
+fn a_topology_can_put_the_lease_before_a_device() {
+    let devices = |first: &str, second: &str| {
+        let topology = format!(
+            r#"</constraints><fencing-topology><fencing-level id="l1" index="1" target="host1" devices="{first}"/>
+<fencing-level id="l2" index="2" target="host1" devices="{second}"/></fencing-topology>"#
+        );
+        let mut cib = Cib::parse(&SOURCE.replace("</constraints>", &topology)).expect("a CIB");
+        cib.set_property("lease-disk", "/dev/l");
+        cib.set_property("lease-secret", "01");
+        cib.set_lease_activation(Some(hafen_cib::views::LeaseActivation::Active(1)));
+        levels_for(&cib, "host1").len()
+    };
+    assert_eq!((devices("lease", "pdu"), devices("pdu", "lease")), (0, 1));
+}
+
+#[test]
 fn what_was_seen_counts_more_than_what_is_allowed() {
     let mut timings = timings();
     timings.fencing_seen_ms.insert("host1".into(), 6000);
