@@ -1,12 +1,13 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
 use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryStepKind, Timings, budget};
-use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, ResourceReport};
+use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, StatusReport, lease_timings};
 use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::{ResourceStatus, resource_statuses};
 
 use crate::cluster::now;
+use crate::self_fencing::LeaseFacts;
 use crate::{Cluster, DetectionTimes, Failure};
 
 /// Limit of names in the list of resources that stay down.
@@ -36,17 +37,17 @@ impl Cluster {
         detection: Result<DetectionTimes, String>,
     ) -> Result<Vec<Budget>, Failure> {
         let (cib, status) = (self.cib(true)?, self.running()?.brief_status()?);
-        Ok(budgets_of(&cib, hosts, &detection, &self.running()?.fence_history(None)?, &status.resources))
+        Ok(budgets_of(&cib, hosts, &detection, &self.running()?.fence_history(None)?, &status))
     }
 }
 
-/// Like [`Cluster::budgets`], for a CIB with its status, the recorded fencings and the daemon's reports of the resources.
+/// Like [`Cluster::budgets`], for a CIB with its status, the recorded fencings and the daemon's report.
 pub(crate) fn budgets_of(
     cib: &Cib,
     hosts: &[&str],
     detection: &Result<DetectionTimes, String>,
     fencings: &[FenceRecord],
-    reports: &[ResourceReport],
+    status: &StatusReport,
 ) -> Vec<Budget> {
     let mut timings = detection.as_ref().map_or_else(
         |_| Timings::default(),
@@ -57,7 +58,8 @@ pub(crate) fn budgets_of(
             ..Timings::default()
         },
     );
-    timings.lease_ms = cib.counts_on_lease().then(|| hafen_api::lease_timings(cib).takeover_ms());
+    timings.lease_ms =
+        cib.counts_on_lease().then(|| LeaseFacts::reported(lease_timings(cib), status).slowest.takeover_ms());
     // A manually confirmed fencing does not show how long a device takes.
     let by_device = fencings
         .iter()
@@ -66,7 +68,7 @@ pub(crate) fn budgets_of(
         .filter_map(|one| Some((one.target.clone(), one.ended_ms?.saturating_sub(one.began_ms))))
         .collect();
     timings.start_seen_ms =
-        reports.iter().filter_map(|one| Some((one.id.clone(), one.start_took_ms?))).collect();
+        status.resources.iter().filter_map(|one| Some((one.id.clone(), one.start_took_ms?))).collect();
     let mut budgets: Vec<Budget> =
         hosts.iter().filter_map(|host| budget(cib, now(), host, &timings)).collect();
     let resources = resource_statuses(cib, now());

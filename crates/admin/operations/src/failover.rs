@@ -50,7 +50,7 @@ impl Cluster {
         let detection = self.read(&status.host, &GetDetectionTimes {}).map_err(|why| why.to_string());
         let (cib, fencings) = (self.cib(true)?, self.running()?.fence_history(None)?);
         let hosts: Vec<&str> = status.hosts.iter().map(|host| host.name.as_str()).collect();
-        let budgets = |lost: &[&str]| budgets_of(&cib, lost, &detection, &fencings, &status.resources);
+        let budgets = |lost: &[&str]| budgets_of(&cib, lost, &detection, &fencings, &status);
         Ok(Planner::new(&cib, detection.is_ok()).all(&hosts, budgets))
     }
 }
@@ -227,7 +227,9 @@ mod tests {
         );
         let cib = Cib::parse(&xml).expect("a CIB");
         let detection = Ok(DetectionTimes { token_ms: 3_000, consensus_ms: 4_000, quorum_known_ms: 0 });
-        Planner::new(&cib, true).all(&["a", "b", "c"], |lost| budgets_of(&cib, lost, &detection, &[], &[]))
+        Planner::new(&cib, true).all(&["a", "b", "c"], |lost| {
+            budgets_of(&cib, lost, &detection, &[], &hafen_api::StatusReport::default())
+        })
     }
 
     const VMS: &str = "primitive web ocf:hafen:libvirt utilization hv_memory=1536

@@ -2,6 +2,7 @@
 
 mod disk;
 mod drill;
+mod facts;
 mod lease;
 mod outages;
 mod watchdog;
@@ -19,6 +20,7 @@ pub use disk::{
 };
 pub(crate) use drill::must_not_be_needed;
 pub use drill::second_reset_warning;
+pub use facts::LeaseFacts;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub use watchdog::{

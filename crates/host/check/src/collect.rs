@@ -249,6 +249,9 @@ fn daemon(host: &Host, drill: bool, situation: &mut CheckInput, tell: &mut dyn F
                 Err(error) => situation.faults.push((error.to_string(), String::new())),
             }
             (view.lease, view.fencings) = (hafen_operations::lease_problems(&status), fencings);
+            if let Some(cib) = &situation.cib {
+                view.lease_facts = crate::detection::lease_facts(host, cib, &status);
+            }
             if let Some(cib) = &situation.cib
                 && let Ok(mut cluster) = hafen_system::local_daemon::cluster(host)
             {

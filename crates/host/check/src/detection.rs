@@ -1,8 +1,11 @@
 //! The timeouts after which Corosync detects the loss of a host.
 
+use hafen_api::{StatusReport, lease_timings};
+use hafen_cib::Cib;
 use hafen_operations::DetectionTimes;
-use hafen_operations::self_fencing::RingFacts;
+use hafen_operations::self_fencing::{LeaseFacts, RingFacts};
 use hafen_protocol::quorum::known_after_ms;
+use hafen_site_apply::cabling;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::{Host, HostError};
 
@@ -29,6 +32,16 @@ pub fn ring_facts(conf: &CorosyncConf) -> RingFacts {
         detection_ms: token_ms.saturating_add(consensus_ms),
         has_fallback_link: !conf.fallback_links().is_empty(),
         has_quorum_device: conf.has_quorum_device(),
+    }
+}
+
+/// Returns what the hosts' watchdogs and this host's routes mean for the reaction to failures.
+#[must_use]
+pub fn lease_facts(host: &Host, cib: &Cib, status: &StatusReport) -> LeaseFacts {
+    let is_exposed = |path: &str| cabling::needs_cluster_network(host, &cabling::servers_of(path));
+    LeaseFacts {
+        needs_cluster_network: cib.lease_disk().is_some_and(is_exposed),
+        ..LeaseFacts::reported(lease_timings(cib), status)
     }
 }
 

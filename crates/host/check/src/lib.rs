@@ -170,6 +170,7 @@ pub struct DaemonView {
     pub fencings: Vec<hafen_api::FenceRecord>,
     /// The problems of the lease.
     pub lease: Vec<hafen_operations::Problem>,
+    pub lease_facts: hafen_operations::self_fencing::LeaseFacts,
     /// Weaknesses of the watchdogs and of the lease disk, each with its fix.
     pub weaknesses: Vec<hafen_operations::self_fencing::Weakness>,
     /// Replies of the fence devices, or the error that prevented the drill. `None` if no drill was attempted.

@@ -19,7 +19,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     if let Some(disk) = cib.lease_disk().filter(|_| cib.counts_on_lease()) {
         lines.ok_unless_reported(Topic::Fencing, format!("the hosts renew their leases on {disk}"));
     }
-    for outage in outages(cib, detection::ring_facts(conf), &daemon.fencings) {
+    for outage in outages(cib, detection::ring_facts(conf), daemon.lease_facts, &daemon.fencings) {
         let level = if outage.hint.is_empty() { Level::Ok } else { Level::Advice };
         lines.add(Topic::SinglePoint, level, outage.text(), outage.hint);
     }

@@ -14,6 +14,7 @@ use hafen_membership::link;
 use hafen_operations::self_fencing::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
+use hafen_site_apply::cabling;
 use hafen_site_config::facts::Content;
 use hafen_storage::{disks, lease_disk};
 use hafen_sys::SharedDisk;
@@ -33,9 +34,12 @@ const LIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 pub(crate) fn add_to(methods: &mut Methods) {
     methods.add(|InspectLeaseDisk { path, reads }| {
-        let addresses = own_host()?.addresses.iter().map(|own| own.address).collect();
+        let host = own_host()?;
+        let addresses = host.addresses.iter().map(|own| own.address).collect();
         let timeout = if reads { IO_TIMEOUT } else { PATH_TIMEOUT };
-        Ok(DiskSurvey { addresses, ..in_time(path, timeout, move |path| survey(path, reads))? })
+        let found = in_time(path, timeout, move |path| survey(path, reads))?;
+        let needs_cluster_network = cabling::needs_cluster_network(&host, &found.servers);
+        Ok(DiskSurvey { addresses, needs_cluster_network, ..found })
     });
     methods.add(|FormatLeaseDisk { path, secret, expected }| {
         let (cluster, key) =
@@ -73,10 +77,7 @@ fn survey(path: &Path, reads: bool) -> Result<DiskSurvey, HostError> {
             return if path.starts_with("/dev") { Ok(DiskSurvey::default()) } else { Err(no_folder(path)) };
         };
         let folder = fs::canonicalize(folder).map_err(HostError::system("resolve", folder))?;
-        return Ok(DiskSurvey {
-            stable_path: Some(name),
-            ..lease_disk::of_file(&folder, &inspect::mounts())
-        });
+        return Ok(DiskSurvey { stable_path: Some(name), ..of_file(&folder) });
     };
     let found = fs::metadata(&real).map_err(HostError::system("inspect", path))?;
     let is_device = found.file_type().is_block_device();
@@ -84,7 +85,7 @@ fn survey(path: &Path, reads: bool) -> Result<DiskSurvey, HostError> {
         let (major, minor) = (rustix::fs::major(found.rdev()), rustix::fs::minor(found.rdev()));
         lease_disk::of_device(Path::new("/sys"), Path::new(&format!("/sys/dev/block/{major}:{minor}")))
     } else {
-        lease_disk::of_file(&real, &inspect::mounts())
+        of_file(&real)
     };
     let mut survey =
         DiskSurvey { content: DiskContent::Unread, stable_path: disks::stable_name(&name), ..below };
@@ -102,6 +103,12 @@ fn survey(path: &Path, reads: bool) -> Result<DiskSurvey, HostError> {
         }
     }
     Ok(survey)
+}
+
+fn of_file(path: &Path) -> DiskSurvey {
+    let mounts = inspect::mounts();
+    let unretried_mount = lease_disk::unretried_mount(path, &mounts, &inspect::text("/etc/fstab"));
+    DiskSurvey { unretried_mount, ..lease_disk::of_file(path, &mounts) }
 }
 
 fn no_folder(path: &Path) -> HostError {
@@ -182,6 +189,8 @@ fn discard(path: &Path, disk_id: &str, deletes: bool) -> Result<(), HostError> {
 
 #[cfg(test)]
 mod tests {
+    use hafen_api::lease::disk::slot_offset;
+
     use super::*;
 
     fn held(path: &Path) -> DiskContent {
@@ -214,6 +223,29 @@ mod tests {
         format(&path, &area, &held(&path)).expect("erased");
         discard(&path, &key.disk_id(), true).expect("deleted");
         assert_eq!(held(&path), DiskContent::Missing);
+    }
+
+    #[test]
+    fn a_lease_that_another_cluster_renews_is_live() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = folder.path().join("lease");
+        format(&path, &Header::format("other", &Key::from_random([2; 16])), &DiskContent::Missing)
+            .expect("created");
+        let disk = SharedDisk::open(&path).expect("opened");
+        let renew = |count: u32| disk.write(slot_offset(1), &count.to_le_bytes()).expect("written");
+        renew(1);
+        let found = std::thread::scope(|scope| {
+            let reader = scope.spawn(|| held(&path));
+            for count in (2..2_000).take_while(|_| !reader.is_finished()) {
+                renew(count);
+                std::thread::sleep(Duration::from_millis(50));
+            }
+            reader.join().expect("inspected")
+        });
+        assert!(
+            matches!(&found, DiskContent::Lease { cluster, is_live: true, .. } if cluster == "other"),
+            "{found:?}"
+        );
     }
 
     #[test]

@@ -1,15 +1,18 @@
 //! Finds the network cards that this host uses for the cluster and for its storage, and what is known about their switches.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::net::IpAddr;
+use std::path::Path;
 
 use hafen_peer::PeerAccess;
 use hafen_peer::calls::GetCabling;
 use hafen_peer::request::links::Cabling;
 use hafen_site_config::SiteFacts;
 use hafen_storage::inventory::quick_facts;
+use hafen_storage::lease_disk;
 use hafen_system::corosync_conf::FallbackKind;
-use hafen_system::inspect::{mounts, output};
+use hafen_system::inspect::{mounts, name_of, output};
 use hafen_system::{Host, HostError};
 
 use crate::gather::are_joined;
@@ -50,6 +53,32 @@ pub fn gather(host: &Host, _: GetCabling) -> Result<Cabling, HostError> {
         storage_cards: storage.iter().flat_map(|name| cards(&facts, name)).collect(),
         switches: switches(&output("lldpctl -f keyvalue").unwrap_or_default()),
     })
+}
+
+/// Returns the iSCSI portals or the NFS server of a disk or file. It reads no storage.
+#[must_use]
+pub fn servers_of(path: &str) -> BTreeSet<IpAddr> {
+    if !path.starts_with("/dev/") {
+        return lease_disk::of_file(Path::new(path), &mounts()).servers;
+    }
+    let (sysfs, device) = (Path::new("/sys"), fs::canonicalize(path).map(|device| name_of(&device)));
+    device
+        .map(|name| lease_disk::of_device(sysfs, &sysfs.join("class/block").join(name)).servers)
+        .unwrap_or_default()
+}
+
+/// Whether this host reaches these storage servers and the other hosts only through the cluster network.
+#[must_use]
+pub fn needs_cluster_network(host: &Host, servers: &BTreeSet<IpAddr>) -> bool {
+    let Ok(conf) = host.corosync_conf() else { return false };
+    if servers.is_empty() || conf.fallback_links().values().any(|kind| *kind == FallbackKind::Storage) {
+        return false;
+    }
+    let own = conf.node(&host.name).and_then(|node| host.targets(&node).ok()).unwrap_or_default();
+    let is_linked = |address: IpAddr| own.iter().any(|one| one.address.ip() == address);
+    let is_cluster =
+        |name: String| host.addresses.iter().any(|one| one.interface == name && is_linked(one.address));
+    servers.iter().take(SERVERS_MAXIMUM).all(|server| route_to(*server).is_some_and(is_cluster))
 }
 
 /// Returns the cards below an interface, without the ports of VMs and containers.

@@ -80,6 +80,24 @@ pub fn of_file(path: &Path, mounts: &BTreeMap<String, (String, String, String)>)
     }
 }
 
+/// Returns the mount point of a file on NFS, unless `fstab` keeps trying that mount. systemd gives a plain one up after 90 s.
+pub fn unretried_mount(
+    path: &Path,
+    mounts: &BTreeMap<String, (String, String, String)>,
+    fstab: &str,
+) -> Option<String> {
+    let (point, (kind, ..)) = path.ancestors().find_map(|folder| mounts.get_key_value(folder.to_str()?))?;
+    let retries = |line: &str| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [source, place, _, options, ..] = fields[..] else { return false };
+        let has = |option: &str| options.split(',').any(|one| one == option);
+        !source.starts_with('#')
+            && Path::new(place) == Path::new(point)
+            && (has("x-systemd.automount") || has("bg") && !has("noauto"))
+    };
+    (kind.starts_with("nfs") && !fstab.lines().any(retries)).then(|| point.clone())
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::symlink;
@@ -126,6 +144,27 @@ mod tests {
             (volume.failover_ms, volume.unfit_layer.as_deref()),
             (Some(60_000), Some("a logical volume"))
         );
+    }
+
+    #[test]
+    fn an_export_must_be_mounted_also_if_its_server_boots_late() {
+        let mount =
+            |point: &str, kind: &str| (point.to_owned(), (kind.to_owned(), String::new(), String::new()));
+        let mounts: BTreeMap<_, _> = [mount("/", "ext4"), mount("/srv/nas", "nfs4")].into();
+        let found = |path: &str, fstab: &str| unretried_mount(Path::new(path), &mounts, fstab);
+        for fstab in [
+            "",
+            "nas:/a /srv/nas nfs defaults",
+            "nas:/a /srv/nas nfs bg,noauto",
+            "#nas:/a /srv/nas nfs bg",
+            "nas:/b /srv/other nfs bg",
+        ] {
+            assert_eq!(found("/srv/nas/lease", fstab).as_deref(), Some("/srv/nas"), "{fstab}");
+        }
+        for fstab in ["nas:/a /srv/nas/ nfs hard,bg 0 0", "nas:/a\t/srv/nas nfs noauto,x-systemd.automount"] {
+            assert_eq!(found("/srv/nas/lease", fstab), None, "{fstab}");
+        }
+        assert_eq!(found("/srv/lease", ""), None);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use hafen_analysis::budget::{Budget, Recovery, RecoveryPath, RecoveryStep};
 use hafen_api::ProtectionGap;
+use hafen_check::detection::{lease_facts, ring_facts};
 use hafen_cib::Cib;
 use hafen_operations::self_fencing::{Outage, outages};
 use hafen_operations::{Cluster, shortening};
@@ -27,9 +28,11 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &ConnectionOptions) -
     let detection = Host::this(Paths::default()).and_then(|host| hafen_check::detection::of(&host));
     let unknown = "there is no corosync.conf here: the time until a loss is noticed is not counted";
     let (cib, fencings) = (Cib::parse(&client.cib(false)?)?, client.fence_history(None)?);
-    let conf = Host::this(Paths::default()).and_then(|host| host.corosync_conf());
-    let failures = conf
-        .map(|conf| outages(&cib, hafen_check::detection::ring_facts(&conf), &fencings))
+    let failures = Host::this(Paths::default())
+        .and_then(|host| {
+            let ring = ring_facts(&host.corosync_conf()?);
+            Ok(outages(&cib, ring, lease_facts(&host, &cib, &status), &fencings))
+        })
         .unwrap_or_default();
     let budgets = Cluster::of_daemon(client).budgets(&wanted, detection.map_err(|_| unknown.to_owned()))?;
     if arguments.json {

@@ -5,6 +5,7 @@ use hafen_api::lease::{DiskState, HostLease, LeaseState, LeaseStatus, Stage};
 
 use super::{Problem, Urgency, names};
 use crate::Condition;
+use crate::self_fencing::LeaseFacts;
 
 /// The beginning of the kinds of these problems.
 pub const LEASE_PROBLEM: &str = "lease-";
@@ -211,7 +212,10 @@ pub fn lease_summary(status: &StatusReport) -> Option<String> {
     let alone: Vec<&String> = alone.map(|(name, _)| name).collect();
     let state = match lease.stage {
         Stage::Active if !alone.is_empty() => format!("{} went on alone", names(&alone)),
-        Stage::Active => format!("active, takeover after {} s", lease.timings.takeover_ms().div_ceil(1000)),
+        Stage::Active => {
+            let takeover_ms = LeaseFacts::reported(lease.timings, status).slowest.takeover_ms();
+            format!("active, takeover after {} s", takeover_ms.div_ceil(1000))
+        }
         Stage::Starting => "starting".to_owned(),
         Stage::Suspended | Stage::Other => "suspended".to_owned(),
     };

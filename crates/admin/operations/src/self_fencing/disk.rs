@@ -60,6 +60,10 @@ pub struct DiskSurvey {
     pub addresses: BTreeSet<IpAddr>,
     /// How long its I/O can hang while multipath changes to another path.
     pub failover_ms: Option<u64>,
+    /// Whether the host reaches the disk's servers and the other hosts only through the cluster network.
+    pub needs_cluster_network: bool,
+    /// The mount point of its NFS export, unless `/etc/fstab` keeps trying that mount after a boot.
+    pub unretried_mount: Option<String>,
 }
 
 hafen_rpc::calls! {
@@ -153,6 +157,19 @@ pub(super) fn slow_failover(path: &str, surveys: &Surveys, timings: Timings) -> 
             "Set fast_io_fail_tmo to 5 in multipath's settings, or run `hafen fence add disk {path} lease={}s`",
             needed_ms.div_ceil(1000)
         ),
+    ))
+}
+
+/// Returns a problem and its fix if a host that boots while the NFS server is away would stay without the lease disk.
+pub(super) fn unretried_mount(surveys: &Surveys) -> Option<(String, String)> {
+    let point = surveys.iter().find_map(|(_, survey)| survey.unretried_mount.as_ref())?;
+    let hosts = names(&hosts_where(surveys, |survey| survey.unretried_mount.is_some()));
+    Some((
+        format!(
+            "on {hosts}, /etc/fstab does not retry the mount of {point}. A host that boots while the NFS server is away stays \
+             without a lease"
+        ),
+        format!("List {point} in /etc/fstab with the option bg"),
     ))
 }
 

@@ -9,10 +9,11 @@ use hafen_cib::views::LEASE_DEVICE;
 use hafen_cib::{Cib, Element};
 
 use super::disk::{self, Surveys, Verdict};
+use super::outages::SEPARATE_STORAGE;
 use super::watchdog::{last_fencing, set_device_timeout};
 use super::{
     AddDiskLink, ChosenWatchdog, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk,
-    InspectLeaseDisk, InspectWatchdogs, RemoveDiskLink, WatchdogOptions, refusal, without_device,
+    InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal, without_device,
 };
 use crate::{Cluster, Failure, lease_problems, names};
 
@@ -44,8 +45,9 @@ pub struct LeaseSetup {
     /// The disk's path in the configuration.
     pub path: String,
     pub watchdogs: Vec<ChosenWatchdog>,
-    /// The timings of the host with the slowest watchdog.
-    pub timings: Timings,
+    pub facts: LeaseFacts,
+    /// A weakness of the disk's NFS mount.
+    pub mount: Option<Weakness>,
     /// The number of a new link through the disk, or why it could not be added.
     pub link: Result<Option<u8>, String>,
 }
@@ -57,7 +59,15 @@ impl LeaseSetup {
         let link = self.link.as_ref().err().map(|why| {
             format!("no link leads through the disk, so a failed network resets one host ({why}). Run `hafen link add --disk`.")
         });
-        softdog_sentence(&self.watchdogs).into_iter().chain(link).collect()
+        let network = self.facts.needs_cluster_network.then(|| {
+            format!(
+                "the cluster network also leads to {}, so all hosts are reset if it fails for over {} s. {SEPARATE_STORAGE}.",
+                self.path,
+                self.facts.weakest.stall_survived_ms() / 1000
+            )
+        });
+        let mount = self.mount.as_ref().map(|(what, fix)| format!("{what}. {fix}."));
+        softdog_sentence(&self.watchdogs).into_iter().chain(network.or(link)).chain(mount).collect()
     }
 }
 
@@ -184,10 +194,10 @@ impl Cluster {
         let surveys = self.survey_disk(&hosts, &options.path, true)?;
         let key = cib.property(SECRET).and_then(Key::parse);
         let kept = cib.lease_disk().zip(key).filter(|(_, key)| all_hold(&surveys, *key));
-        let slow = || {
+        let slow = |timings: Timings| {
             disk::slow_failover(&options.path, &surveys, timings).map(|(what, fix)| format!("{what}. {fix}"))
         };
-        if let Some(why) = disk::dependency(&cib, &options.path, &surveys).or_else(slow) {
+        if let Some(why) = disk::dependency(&cib, &options.path, &surveys).or_else(|| slow(timings)) {
             return Err(refusal(why));
         }
         let (path, expected) = match kept {
@@ -196,6 +206,13 @@ impl Cluster {
         };
         let mut watchdogs = self.choose_watchdogs(&options.watchdog)?;
         self.try_watchdogs(&mut watchdogs, timings.watchdog_ms)?;
+        let facts = LeaseFacts {
+            needs_cluster_network: surveys.iter().any(|(_, survey)| survey.needs_cluster_network),
+            ..LeaseFacts::with_watchdogs(timings, watchdogs.iter().map(|one| one.timeout_ms))
+        };
+        if let Some(why) = slow(facts.weakest) {
+            return Err(refusal(why));
+        }
         let key = expected.map(|expected| self.format(&hosts, &path, expected)).transpose()?;
         self.change_unasked(|cib| {
             set_timings(cib, options);
@@ -214,8 +231,7 @@ impl Cluster {
             }
             None => Ok(None),
         };
-        let timings = timings.effective(watchdogs.iter().map(|one| one.timeout_ms).max());
-        Ok(LeaseSetup { path, watchdogs, timings, link })
+        Ok(LeaseSetup { path, watchdogs, facts, mount: disk::unretried_mount(&surveys), link })
     }
 
     /// Formats the disk on this host, and proves by its random ID that the others see it. Returns its key.
@@ -311,7 +327,12 @@ impl Cluster {
             .filter_map(|host| Some(((*host).to_owned(), self.call(host, &call).ok()?)))
             .collect();
         found.extend(proof_too_weak(cib));
-        found.extend(disk::slow_failover(path, &surveys, lease_timings(cib)));
+        found.extend(disk::slow_failover(
+            path,
+            &surveys,
+            LeaseFacts::reported(lease_timings(cib), &status).weakest,
+        ));
+        found.extend(disk::unretried_mount(&surveys));
         found.extend(
             disk::dependency(cib, path, &surveys)
                 .map(|what| (what, "First run `hafen fence remove disk`".to_owned())),

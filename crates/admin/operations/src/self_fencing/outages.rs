@@ -1,15 +1,18 @@
 //! The outcome and duration of each kind of failure in this cluster. `hafen check` and `hafen budget` show it.
 
-use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, lease_timings};
+use hafen_api::{FenceOutcome, FenceRecord, ProofLevel};
 use hafen_cib::Cib;
 use hafen_cib::views::FencingDevice;
 use serde::Serialize;
 
-use super::hosts_of;
+use super::{LeaseFacts, hosts_of};
 
 /// Parts of the names of agents for management cards, which lose power with their hosts.
 const CARDS: [&str; 9] = ["ipmi", "_ilo", "riloe", "drac", "_imm", "redfish", "_irmc", "_rsa", "_amt"];
 const ADD_DISK: &str = "With a SAN or NFS, `hafen fence add disk DEVICE` makes that automatic";
+/// The advice for a lease that fails together with the cluster network.
+pub(super) const SEPARATE_STORAGE: &str =
+    "Reach the lease disk through a network of its own, on another switch";
 
 /// A kind of failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -89,6 +92,7 @@ enum Answering {
 struct Judge<'a> {
     cib: &'a Cib,
     ring: RingFacts,
+    lease: LeaseFacts,
     fencings: &'a [FenceRecord],
     hosts: usize,
 }
@@ -99,8 +103,8 @@ fn seconds(ms: u64) -> u64 {
 
 /// Returns the reaction to each kind of failure. Empty for one host, and without fencing, where no time means anything.
 #[must_use]
-pub fn outages(cib: &Cib, ring: RingFacts, fencings: &[FenceRecord]) -> Vec<Outage> {
-    let judge = Judge { cib, ring, fencings, hosts: hosts_of(cib).count() };
+pub fn outages(cib: &Cib, ring: RingFacts, lease: LeaseFacts, fencings: &[FenceRecord]) -> Vec<Outage> {
+    let judge = Judge { cib, ring, lease, fencings, hosts: hosts_of(cib).count() };
     if judge.hosts < 2 || !cib.property_boolean("stonith-enabled") {
         return Vec::new();
     }
@@ -173,7 +177,7 @@ impl Judge<'_> {
             return Some(Proof { after_ms, is_limit, by: "its watchdog".to_owned() });
         }
         // The lease runs out while the devices are tried.
-        let after_ms = after_ms.max(lease_timings(cib).takeover_ms());
+        let after_ms = after_ms.max(self.lease.slowest.takeover_ms());
         cib.counts_on_lease().then(|| Proof { after_ms, is_limit, by: "the lease".to_owned() })
     }
 
@@ -232,6 +236,10 @@ impl Judge<'_> {
     }
 
     fn network(&self) -> Outage {
+        if self.lease.needs_cluster_network && self.cib.counts_on_lease() {
+            let (failure, hint) = (OutageKind::ClusterNetwork, SEPARATE_STORAGE.to_owned());
+            return Outage { failure, hint, ..self.network_and_san() };
+        }
         if self.ring.has_fallback_link {
             let outcome = "no VM stops and no host is reset, because a link leads through the storage";
             return outage(OutageKind::ClusterNetwork, outcome, None, "");
@@ -249,7 +257,7 @@ impl Judge<'_> {
         if !self.cib.counts_on_lease() {
             return self.split(OutageKind::NetworkAndSan, "");
         }
-        let after_ms = lease_timings(self.cib).stall_survived_ms();
+        let after_ms = self.lease.weakest.stall_survived_ms();
         let outcome = format!(
             "all are reset if it lasts over {} s. Their VMs start again when the cables are back",
             after_ms / 1000
@@ -261,7 +269,7 @@ impl Judge<'_> {
         let failure = OutageKind::AllPower;
         match self.proof(Answering::ExceptCards).filter(|_| self.hosts == 2) {
             Some(proof) if self.cib.counts_on_lease() => {
-                let silent_ms = lease_timings(self.cib).takeover_ms();
+                let silent_ms = self.lease.slowest.takeover_ms();
                 // It waits for the lease, then for late hosts, then for the devices, while the lease has run out already.
                 let devices_ms =
                     if proof.is_limit || proof.after_ms != silent_ms { proof.after_ms } else { 0 };
@@ -291,6 +299,7 @@ impl Judge<'_> {
 
 #[cfg(test)]
 mod tests {
+    use hafen_api::lease::Timings;
     use hafen_cib::views::LeaseActivation;
 
     use super::*;
@@ -315,22 +324,26 @@ mod tests {
         cib
     }
 
+    fn plain(cib: &Cib, ring: RingFacts) -> Vec<Outage> {
+        outages(cib, ring, LeaseFacts::default(), &[])
+    }
+
     fn times(cib: &Cib, ring: RingFacts) -> Vec<Option<u64>> {
-        outages(cib, ring, &[]).iter().map(|one| one.after_ms.map(seconds)).collect()
+        plain(cib, ring).iter().map(|one| one.after_ms.map(seconds)).collect()
     }
 
     #[test]
     fn two_hosts_with_a_lease_need_nobody() {
         let (cib, ring) = (cluster(2, &[], true), RingFacts { has_fallback_link: true, ..RING });
         assert_eq!(times(&cib, ring), [Some(34), None, None, Some(34), Some(23), Some(54), Some(34)]);
-        let all = outages(&cib, ring, &[]);
+        let all = plain(&cib, ring);
         assert!(all.iter().all(|one| one.hint.is_empty()), "{all:#?}");
         assert_eq!(
             all[0].text(),
             "if a host loses power: its VMs start elsewhere after 34 s, fenced by the lease"
         );
         assert!(all[1].outcome.starts_with("no VM stops"));
-        let split = &outages(&cib, RING, &[])[1];
+        let split = &plain(&cib, RING)[1];
         assert!(
             split.outcome.starts_with("one host takes") && split.hint.contains("link add --disk"),
             "{split:?}"
@@ -338,8 +351,24 @@ mod tests {
     }
 
     #[test]
+    fn a_link_through_the_disk_does_not_help_if_the_cluster_network_leads_to_the_disk() {
+        let (cib, ring) = (cluster(2, &[], true), RingFacts { has_fallback_link: true, ..RING });
+        let all =
+            outages(&cib, ring, LeaseFacts { needs_cluster_network: true, ..LeaseFacts::default() }, &[]);
+        assert_eq!((all[1].failure, all[1].hint.as_str()), (OutageKind::ClusterNetwork, SEPARATE_STORAGE));
+        assert!(all[1].outcome.starts_with("all are reset"), "{all:#?}");
+    }
+
+    #[test]
+    fn the_times_are_those_of_the_slowest_watchdog() {
+        let lease = LeaseFacts::with_watchdogs(Timings::default(), [5_000, 60_000].into_iter());
+        let all = outages(&cluster(2, &[], true), RING, lease, &[]);
+        assert!(all[0].after_ms > Some(120_000), "{all:#?}");
+    }
+
+    #[test]
     fn a_card_does_not_help_against_a_lost_power_supply() {
-        let all = outages(&cluster(2, &["ipmilan"], false), RING, &[]);
+        let all = plain(&cluster(2, &["ipmilan"], false), RING);
         assert!(all[0].outcome.contains("its card is dead too") && all[0].hint == ADD_DISK, "{all:#?}");
         assert!(
             all[6].outcome.ends_with("within 63 s, fenced by ipmilan")
@@ -355,7 +384,7 @@ mod tests {
         let with_watchdog = |hosts| {
             let mut cib = cluster(hosts, &[], false);
             cib.set_property("stonith-watchdog-timeout", "34s");
-            outages(&cib, RING, &[])
+            plain(&cib, RING)
         };
         assert_eq!((with_watchdog(3)[0].after_ms, with_watchdog(2)[0].after_ms), (Some(37_000), None));
         assert!(with_watchdog(3)[1].outcome.contains("are reset") && with_watchdog(1).is_empty());

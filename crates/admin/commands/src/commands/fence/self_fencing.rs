@@ -112,10 +112,11 @@ pub(in crate::commands) fn add_disk(cluster: &mut Cluster, options: &LeaseOption
     outln!("{} is the lease disk.", setup.path);
     outln!(
         "A lost host counts as off after {} s, or sooner if a fence device answers.",
-        setup.timings.takeover_ms().div_ceil(1000)
+        setup.facts.slowest.takeover_ms().div_ceil(1000)
     );
     if let Ok(Some(link)) = setup.link {
-        outln!("Link {link} leads through the disk, so a failed network stops no VM.");
+        let gain = if setup.facts.needs_cluster_network { "" } else { ", so a failed network stops no VM" };
+        outln!("Link {link} leads through the disk{gain}.");
     }
     setup.warnings().into_iter().for_each(warn);
     print_drill(DISK);
