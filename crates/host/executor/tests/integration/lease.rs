@@ -147,3 +147,11 @@ async fn a_foreign_disk_is_left_alone_and_no_executor_feeds_beyond_the_lease() {
     let reset = record_reset(leased.host.path(), leased.host.path(), "boot2");
     assert_eq!(reset.map(|reset| reset.cause), Some(ResetCause::LeaseExpired));
 }
+
+#[tokio::test]
+async fn a_damaged_slot_of_another_host_is_reported_and_the_lease_goes_on() {
+    let (leased, mut daemon) = Leased::start(12_000).await;
+    leased.disk.write(slot_offset(1), b"no slot").expect("written");
+    lease_until(&mut daemon, |lease| lease.damaged.contains(&1) && lease.state == LeaseState::Held).await;
+    leased.goes_on().await;
+}

@@ -75,6 +75,8 @@ fn a_lease_disk_is_refused_added_repaired_and_removed_while_resources_run() {
     await_status(&lab, 2, "active, takeover after 16 s");
     until("the drill passes", || printed(&lab, "hafen fence drill").ends_with("exit 0"));
     expect(&lab, true, "hafen fence drill", &["watchdog at host2", "armed, 3 s", "lease at host2"]);
+    let budget = printed(&lab, "hafen budget");
+    assert_eq!(budget.matches("- if ").count(), 7, "{budget}");
     let check = printed(&lab, "hafen check");
     assert!(
         check.contains("after 16 s, fenced by the lease") && !check.contains("no device can fence"),
