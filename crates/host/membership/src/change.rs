@@ -24,7 +24,7 @@ use hafen_peer::token::TokenStore;
 use hafen_peer::{Credentials, PeerAccess, ask_all};
 use hafen_system::corosync_conf::{self, CorosyncConf, NodeEntry};
 use hafen_system::host::parse_conf;
-use hafen_system::{Code, FailureClass, Host, HostError, disk, roster};
+use hafen_system::{Code, FailureClass, Host, HostError, disk, dlm, roster};
 
 use crate::running::{self, WaitScope};
 use crate::synced_files;
@@ -324,7 +324,8 @@ fn all_must_answer(name: &str, error: &HostError) -> HostError {
 /// Runs the prepare phase on this host.
 ///
 /// # Errors
-/// If this host's file does not have the digest `base`, another change is in progress, or Corosync rejects the new text.
+/// If this host's file does not have the digest `base`, another change is in progress, Corosync rejects the new text, or the
+/// DLM cannot follow it.
 pub fn prepare_here(host: &Host, base: &str, text: &str) -> Result<(), HostError> {
     let own = held(host)?;
     if own.digest != base {
@@ -347,6 +348,10 @@ pub fn prepare_here(host: &Host, base: &str, text: &str) -> Result<(), HostError
         }
     }
     test(host, text.as_bytes())?;
+    let _lock = match (own.text.parse::<CorosyncConf>(), text.parse::<CorosyncConf>()) {
+        (Ok(now), Ok(next)) => dlm::lock_for_change(&host.paths, &host.name, &now, &next)?,
+        _ => None,
+    };
     disk::write_whole(&path, text.as_bytes(), 0o644)
 }
 

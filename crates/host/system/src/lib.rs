@@ -6,6 +6,7 @@ pub mod clock;
 pub mod corosync_conf;
 pub mod corosync_links;
 pub mod disk;
+pub mod dlm;
 mod error;
 pub mod host;
 pub mod inspect;

@@ -20,7 +20,8 @@ use hafen_hypervisor::program;
 use hafen_storage::volumes::{POOLS_DIR, is_name};
 use hafen_sys::{CommandHooks, Deadline, PidFd, Signal};
 use hafen_system::corosync_conf::CorosyncConf;
-use hafen_system::{Paths, surroundings};
+use hafen_system::services::Services;
+use hafen_system::{Paths, dlm, surroundings};
 
 use crate::description::{Agent, ParameterMetadata, parameter};
 use crate::operation::OperationMeta;
@@ -28,6 +29,8 @@ use crate::operation::OperationMeta;
 const LOCKSPACES: &str = "/sys/kernel/dlm";
 /// The file that selects OCFS2's cluster stack.
 const OCFS2_STACK: &str = "/sys/fs/ocfs2/cluster_stack";
+/// Timeout for a change of corosync.conf to be committed, and again for Corosync to load it.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The agents of this module.
 pub(crate) const NAMES: [&str; 7] = ["dlm", "initiator", "lvmlockd", "o2cb", "pool", "replicas", "target"];
 const ACTIONS: &[(&str, u32, Option<u32>)] = &[
@@ -248,8 +251,26 @@ impl Tools {
         self.until(&format!("{name} does not end"), || process(name).is_none())
     }
 
+    /// Returns corosync.conf, once no change of it concerns the DLM. The caller holds the DLM's lock.
+    fn settled_conf(&self, paths: &Paths) -> Result<CorosyncConf, AgentError> {
+        let wait = || Tools(self.0.at_most(CHANGE_TIMEOUT.min(self.0.left() / 3)));
+        let interrupted = format!(
+            "a change of the links was interrupted. Run its command again, or remove {} if corosync.conf is the same on all hosts",
+            paths.corosync_conf_prepared().display()
+        );
+        wait().until(&interrupted, || !dlm::is_changing(paths))?;
+        let text = fs::read_to_string(paths.corosync_conf()).unwrap_or_default();
+        let conf: CorosyncConf = text.parse().unwrap_or_default();
+        // dlm_controld gets the addresses from Corosync. A file that was edited by hand may never be loaded.
+        let loaded = || Services::find(paths).ok()?.running_config_version();
+        let _ = wait().until("", || loaded().is_none_or(|version| version >= conf.config_version()));
+        Ok(conf)
+    }
+
     fn start_dlm(&self) -> Result<(), AgentError> {
         Self::needs("dlm_controld", "dlm-controld")?;
+        let paths = Paths::default();
+        let _lock = dlm::lock_for_start(&paths).map_err(|error| AgentError::generic(error.to_string()))?;
         if process("dlm_controld").is_none() {
             self.run("modprobe dlm")?;
             // dlm_controld gives up on udev after 10 s, which a busy boot can take.
@@ -261,10 +282,8 @@ impl Tools {
             if !Path::new("/sys/kernel/config/dlm").exists() {
                 self.run("mount -t configfs configfs /sys/kernel/config")?;
             }
-            let conf = fs::read_to_string(Paths::default().corosync_conf())
-                .ok()
-                .and_then(|text| text.parse::<CorosyncConf>().ok());
-            let protocol = if conf.is_some_and(|conf| conf.dlm_uses_sctp()) { "sctp" } else { "tcp" };
+            let conf = self.settled_conf(&paths)?;
+            let protocol = if conf.dlm_uses_sctp() { "sctp" } else { "tcp" };
             // Hafen itself fences the hosts that it has not seen since the start.
             proof::configure().map_err(|why| AgentError::new(OcfCode::NotInstalled, why))?;
             self.run(&format!(
