@@ -73,6 +73,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInp
     // This fails without the cluster's certificates, which has been reported already.
     situation.vms = LibvirtSurvey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation.cabling = crate::switches::collect(host, &nodes, &situation);
+    crate::dlm::collect(host, &nodes, &mut situation);
     situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
 }

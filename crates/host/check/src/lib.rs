@@ -7,6 +7,7 @@
 mod collect;
 pub mod details;
 pub mod detection;
+mod dlm;
 mod facts;
 mod fencing;
 mod health;
@@ -210,6 +211,8 @@ pub struct CheckInput {
     pub site: Option<hafen_site_config::SiteFindings>,
     /// The cards and switches of each host. Empty without a lease.
     pub cabling: BTreeMap<String, hafen_peer::request::links::Cabling>,
+    /// The facts of the hosts that run the DLM.
+    pub dlm: BTreeMap<String, hafen_peer::request::links::DlmFacts>,
     /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }
@@ -278,6 +281,7 @@ pub fn judge(situation: &CheckInput) -> Vec<CheckResult> {
     cluster(situation, &mut lines);
     hosts::judge(situation, &mut lines);
     switches::judge(situation, &mut lines);
+    dlm::judge(situation, &mut lines);
     links::judge(situation, &mut lines);
     fencing::judge(situation, &mut lines);
     quorum::judge(situation, &mut lines);

@@ -1,6 +1,7 @@
 //! Adds and removes Corosync's links while the cluster runs.
 
 pub mod disk;
+pub mod dlm;
 pub mod fallback;
 pub mod remove;
 

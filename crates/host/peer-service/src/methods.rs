@@ -84,6 +84,7 @@ fn add_membership(methods: &mut Methods) {
         renewal::corosync::step(host, &step)
     });
     add(methods, hafen_membership::link::states);
+    add(methods, hafen_membership::link::dlm::facts);
     add(methods, hafen_membership::quorum_device::step);
     add(methods, |host, _: calls::GetRenewal| renewal::state(host));
     add(methods, |host, calls::RenewCertificates { step }| {

@@ -9,7 +9,7 @@ use hafen_system::corosync_links::LinkState;
 use serde::{Deserialize, Serialize};
 
 use crate::request::facts::{HostFacts, LinkMeasure, RunningConfig};
-use crate::request::links::{Cabling, QuorumDeviceStep};
+use crate::request::links::{Cabling, DlmFacts, QuorumDeviceStep};
 use crate::request::site::{DrbdAction, NetworkChangePhase, WorkRequest};
 use crate::request::vm::{LibvirtOptions, LibvirtOutcome, LockTest, ManagedVm, VmFacts};
 use crate::request::{ConfigOffer, FileContent, FileState, KeyStep, LinkTarget, RenewalState, RenewalStep};
@@ -76,6 +76,8 @@ hafen_rpc::calls! {
     "corosync.remove-host" => RemoveHost { host: String } -> ();
     /// Returns the state of Corosync's links. A host that has this method knows fallback links.
     "corosync.links" => GetLinkStates {} -> Vec<LinkState>, timeout = LINKS_TIMEOUT;
+    /// Returns the facts of the host's DLM, if it runs.
+    "dlm.facts" => GetDlmFacts {} -> Option<DlmFacts>, timeout = LINKS_TIMEOUT;
     /// Runs a step of adding or removing the quorum device.
     "corosync.quorum-device" => RunQuorumDeviceStep { step: QuorumDeviceStep } -> (), timeout = QUORUM_DEVICE_TIMEOUT;
     /// Runs a step of renewing Corosync's key.

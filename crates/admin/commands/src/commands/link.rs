@@ -28,11 +28,15 @@ pub(super) fn run(command: LinkCommand) -> anyhow::Result<ExitCode> {
             let removed = link::remove::remove(&host, &text)?;
             print_notes(&hafen_libvirt_setup::refresh_all(&host));
             match removed {
-                Some(link) => {
-                    outln!("Link {link} is removed on all hosts.");
-                    outln!("Where the DLM runs, keep the link's address until the DLM has restarted.");
-                }
+                Some(link) => outln!("Link {link} is removed on all hosts."),
                 None => outln!("The cluster has no link {text}."),
+            }
+            for (name, facts) in link::dlm::facts_of_all(&host)? {
+                for address in facts.former {
+                    outln!(
+                        "The DLM on {name} still uses {address}. Keep that address until the DLM has restarted there."
+                    );
+                }
             }
         }
         LinkCommand::Carry => link::disk::carrier::run(&host)?,

@@ -10,6 +10,7 @@ use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::corosync_links::LinkState;
 use hafen_system::{Host, HostError, network};
 
+use super::dlm::facts_of_all;
 use super::{running_dlm, states_of_all, stop_dlm_hint};
 use crate::{change, running};
 
@@ -64,9 +65,11 @@ pub fn remove_locked(host: &Host, link: u8) -> Result<(), HostError> {
     }
     let off = if is_main { BTreeSet::new() } else { running::off(host) };
     stays_connected(&conf, link, &states_of_all(host, &conf, &off)?)?;
+    // An older release may have added the link while the DLM ran over TCP.
+    let runs_over_sctp = dlm.is_some() && facts_of_all(host)?.values().all(|facts| facts.uses_sctp);
     change::change(host, &BTreeSet::new(), |conf| {
         conf.remove_link(link);
-        if dlm.is_some() && !conf.dlm_uses_sctp() {
+        if runs_over_sctp && !conf.dlm_uses_sctp() {
             conf.keep_dlm_on_sctp();
         }
         Ok(())

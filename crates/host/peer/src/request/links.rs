@@ -1,6 +1,7 @@
 //! The data in calls about Corosync's links and its quorum device.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
@@ -22,6 +23,17 @@ pub enum QuorumDeviceStep {
     CheckVote,
     /// Stops the client, also at boot.
     Stop,
+}
+
+/// A host's running DLM, compared with its links.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DlmFacts {
+    pub uses_sctp: bool,
+    /// The addresses of removed links that it still uses, and that the host still has.
+    pub former: Vec<IpAddr>,
+    /// The addresses that it uses, and that the host no longer has.
+    pub lost: Vec<IpAddr>,
 }
 
 /// The network cards that a host uses for the cluster and for its storage.

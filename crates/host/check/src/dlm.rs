@@ -1,0 +1,77 @@
+//! Checks that the DLM can connect the hosts. If it cannot, all locks hang.
+
+use hafen_cib::Cib;
+use hafen_membership::link::dlm;
+use hafen_system::Host;
+use hafen_system::corosync_conf::NodeEntry;
+
+use crate::{CheckInput, CheckResults, Topic};
+
+/// Asks these hosts about their DLM, if the cluster has one.
+pub(crate) fn collect(host: &Host, nodes: &[NodeEntry], input: &mut CheckInput) {
+    let has_dlm = |cib: &Cib| cib.primitives().any(|one| ["dlm", "controld"].contains(&one.agent_type()));
+    if !input.cib.as_ref().is_some_and(has_dlm) {
+        return;
+    }
+    input.dlm = dlm::facts_of(host, nodes);
+}
+
+pub(crate) fn judge(input: &CheckInput, lines: &mut CheckResults) {
+    let Some(conf) = &input.conf else { return };
+    let protocol = |uses_sctp: bool| if uses_sctp { "SCTP" } else { "TCP" };
+    for (name, facts) in &input.dlm {
+        if facts.uses_sctp != conf.dlm_uses_sctp() {
+            let (own, next) = (protocol(facts.uses_sctp), protocol(conf.dlm_uses_sctp()));
+            lines.error(
+                Topic::Ports,
+                format!("the DLM on {name} runs over {own}, and cannot connect to a host that starts it now, over {next}"),
+                "Stop the DLM's resource with `hafen crm resource stop`, which stops the VMs that need it, and start it again",
+            );
+        }
+        for address in &facts.lost {
+            lines.error(
+                Topic::Ports,
+                format!(
+                    "the DLM on {name} cannot make new connections, because its address {address} is gone"
+                ),
+                format!("Give {name} that address again, or reboot it"),
+            );
+        }
+        for address in &facts.former {
+            lines.advice(
+                Topic::Ports,
+                format!("the DLM on {name} still uses {address}, the address of a removed link"),
+                format!("Keep that address until the DLM has restarted on {name}, for example by a reboot"),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_peer::request::links::DlmFacts;
+
+    use super::*;
+    use crate::Level;
+
+    fn levels(input: CheckInput) -> Vec<Level> {
+        let conf =
+            "nodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: 10.0.0.1\nring1_addr: 10.0.1.1\n}\n}\n";
+        let mut lines = CheckResults::default();
+        judge(&CheckInput { conf: conf.parse().ok(), ..input }, &mut lines);
+        lines.0.iter().map(|line| line.level).collect()
+    }
+
+    #[test]
+    fn a_dlm_that_differs_from_the_links_is_reported() {
+        let of = |facts: DlmFacts| {
+            levels(CheckInput { dlm: [("a".to_owned(), facts)].into(), ..CheckInput::default() })
+        };
+        let well = DlmFacts { uses_sctp: true, ..DlmFacts::default() };
+        let old = vec![std::net::IpAddr::from([10, 0, 2, 1])];
+        assert!(of(well.clone()).is_empty());
+        assert_eq!(of(DlmFacts::default()), [Level::Error]);
+        assert_eq!(of(DlmFacts { former: old.clone(), ..well.clone() }), [Level::Advice]);
+        assert_eq!(of(DlmFacts { lost: old, ..well }), [Level::Error]);
+    }
+}
