@@ -177,9 +177,14 @@ mod tests {
 
     use super::*;
 
-    fn served(reply: &'static str, path: Option<&str>) -> bool {
+    fn listen() -> (TcpListener, SocketAddr) {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address");
+        (listener, address)
+    }
+
+    fn served(reply: &'static str, path: Option<&str>) -> bool {
+        let (listener, address) = listen();
         let server = thread::spawn(move || {
             let (mut stream, _) = listener.accept()?;
             let mut request = Vec::new();
@@ -206,6 +211,24 @@ mod tests {
         for reply in ["", "HTTP/1.1 2", "HTTP/1.1 503 Busy\r\n", "HTTP/1.1 404", "SSH-2.0-OpenSSH_9.2\r\n"] {
             assert!(!served(reply, Some("/up")), "{reply}");
         }
+    }
+
+    #[test]
+    fn tcp_and_http_checks_pass_until_the_service_stops_listening() {
+        let (listener, address) = listen();
+        let checks = [GuestCheck::Http(address, "/up".to_owned()), GuestCheck::Tcp(address)];
+        let target = Target { agent: None, taps: Vec::new() };
+        let result = |check: &GuestCheck| run(check, ArpProbe::Never, &target).map(|outcome| outcome.result);
+        let server = thread::spawn(move || {
+            let (mut stream, _) = listener.accept().expect("a connection");
+            stream.write_all(b"HTTP/1.1 200").expect("written");
+            (listener, stream)
+        });
+        assert_eq!(checks.each_ref().map(result), [Some(CheckResult::Passed); 2]);
+        // The open connection keeps the port from other processes.
+        let (listener, _stream) = server.join().expect("it ends");
+        drop(listener);
+        assert_eq!(checks.each_ref().map(result), [Some(CheckResult::Failed); 2]);
     }
 
     #[test]
