@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hafen_api::lease::Order;
 use hafen_api::{EventKind, FailuresOf, FenceCheck, Request};
+use hafen_executor_core::watchdog::ReportLifetime;
 use hafen_executor_core::wire;
 use hafen_node::{Input, Node};
 use hafen_protocol::Now;
@@ -25,6 +26,8 @@ pub use link::{LinkEvent, Session};
 
 /// Interval of the daemon's reports to the executor, which also serve as its heartbeat.
 const REPORT_INTERVAL_MS: u64 = 5_000;
+/// The least number of reports within the lifetime of one.
+const REPORTS_PER_LIFETIME: u64 = 4;
 /// The pause before an operation that the executor refused is sent again.
 const REFUSED_PAUSE_MS: u64 = 1_000;
 /// The dispatcher's own requests to the node are numbered from here, far above those of clients.
@@ -52,6 +55,7 @@ struct WatchdogReport {
     allow: bool,
     timeout_ms: u64,
     limit_ms: Option<u64>,
+    lifetime: Option<ReportLifetime>,
 }
 
 /// The state between one daemon and its executor. After each call, take [`Self::poll_output`] and [`Self::poll_request`].
@@ -132,7 +136,7 @@ impl Dispatcher {
     pub fn handle_timeout(&mut self, node: &Node, now: Now) {
         self.now = now;
         if now.monotonic_ms >= self.report_due_ms {
-            self.report_due_ms = now.monotonic_ms + REPORT_INTERVAL_MS;
+            self.report_due_ms = now.monotonic_ms + self.report_interval_ms();
             self.send_report();
         }
         self.fences_timeout(node);
@@ -162,7 +166,10 @@ impl Dispatcher {
                     .for_each(|sequence| self.send(wire::ExecutorRequest::Acknowledge { sequence }));
             }
             Fence(start) => self.fence(*start),
-            Watchdog { feed, timeout_ms, limit_ms } => self.set_report(feed, timeout_ms, Some(limit_ms)),
+            Watchdog { feed, timeout_ms, limit_ms, restart_ms, drained_restart_ms } => {
+                let lifetime = (timeout_ms > 0).then_some(ReportLifetime { restart_ms, drained_restart_ms });
+                self.set_report(WatchdogReport { allow: feed, timeout_ms, limit_ms: Some(limit_ms), lifetime });
+            }
             Lease(order) => {
                 self.lease = Some(order);
                 self.update_lease();
@@ -230,6 +237,11 @@ impl Dispatcher {
         }
     }
 
+    /// Has a resource's recurring monitor run now. If the request is lost, the monitor still runs at its usual time.
+    pub fn monitor_now(&mut self, resource: String) {
+        self.send(wire::ExecutorRequest::MonitorNow { resource });
+    }
+
     /// Disarms the watchdog and gives up the lease when the daemon exits, if no other host relies on them any more. Returns whether
     /// it requested either.
     pub fn release_watchdog(&mut self, node: &Node) -> bool {
@@ -239,15 +251,21 @@ impl Dispatcher {
         });
         let disarms = self.report.is_some_and(|report| report.timeout_ms > 0) && node.may_disarm_watchdog();
         if disarms {
-            self.set_report(true, 0, None);
+            self.set_report(WatchdogReport { allow: true, timeout_ms: 0, limit_ms: None, lifetime: None });
         }
         self.update_lease();
         disarms || leave.is_some()
     }
 
-    fn set_report(&mut self, allow: bool, timeout_ms: u64, limit_ms: Option<u64>) {
-        self.report = Some(WatchdogReport { allow, timeout_ms, limit_ms });
+    fn set_report(&mut self, report: WatchdogReport) {
+        self.report = Some(report);
+        self.report_due_ms = self.report_due_ms.min(self.now.monotonic_ms + self.report_interval_ms());
         self.send_report();
+    }
+
+    fn report_interval_ms(&self) -> u64 {
+        let lifetime = self.report.and_then(|report| report.lifetime);
+        lifetime.map_or(REPORT_INTERVAL_MS, |one| REPORT_INTERVAL_MS.min(one.restart_ms / REPORTS_PER_LIFETIME))
     }
 
     /// Sends the order for the lease, if it has changed. It includes the fencings that wait for the lease.
@@ -271,6 +289,7 @@ impl Dispatcher {
                 allow_watchdog: report.allow,
                 watchdog_timeout_ms: Some(report.timeout_ms),
                 watchdog_limit_ms: report.limit_ms,
+                lifetime: report.lifetime,
                 knows_lease: true,
                 lease: self.lease_sent.clone(),
             });

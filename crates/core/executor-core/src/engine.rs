@@ -86,7 +86,7 @@ struct Queued {
 #[derive(Debug)]
 struct Recurring {
     call_id: u64,
-    /// The time of the next run. `u64::MAX` while the operation is running.
+    /// The time of the next run. `u64::MAX` while the operation is running, unless another run was requested.
     due_ms: u64,
 }
 
@@ -254,6 +254,7 @@ impl Engine {
                 let found = self.cancel_recurring(&key);
                 self.send(Output::Send(ExecutorEvent::Cancelled { key, found }));
             }
+            ExecutorRequest::MonitorNow { resource } => self.monitor_now(now, resource),
             ExecutorRequest::ForgetResource { resource, only } => self.forget(resource, only),
             ExecutorRequest::List => self.send_snapshot(),
             ExecutorRequest::Acknowledge { sequence } => {

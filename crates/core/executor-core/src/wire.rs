@@ -40,6 +40,9 @@ pub enum ExecutorRequest {
     Fence(FenceOperation),
     /// Cancel a recurring operation. The reply is [`ExecutorEvent::Cancelled`]. A run in progress finishes, and its result is dropped.
     CancelRecurring { resource: String, task: OperationName, interval_ms: u64 },
+    /// Run a resource's recurring monitor now. There is no reply. Only for an executor whose welcome has `knows_monitor_now`,
+    /// because an unknown request ends the connection.
+    MonitorNow { resource: String },
     /// Erase the history of a resource, or of one of its tasks. This cancels the recurring operations that it covers.
     ForgetResource {
         resource: String,
@@ -65,6 +68,9 @@ pub enum ExecutorRequest {
         /// `None`, and the limit is then the requested timeout.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         watchdog_limit_ms: Option<u64>,
+        /// How long this report allows feeding. Without it, and in an older executor, the executor's own setting applies.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        lifetime: Option<crate::watchdog::ReportLifetime>,
         /// Whether the daemon knows [`ExecutorEvent::Lease`].
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         knows_lease: bool,
@@ -146,6 +152,9 @@ pub enum ExecutorEvent {
         recovered: Vec<OperationKey>,
         /// Records of the journal that could not be read.
         journal_records_lost: u64,
+        /// Whether the executor knows [`ExecutorRequest::MonitorNow`].
+        #[serde(default)]
+        knows_monitor_now: bool,
     },
     /// The only event of a rejected connection.
     Rejected { reason: String },
@@ -342,6 +351,7 @@ mod tests {
             allow_watchdog: true,
             watchdog_timeout_ms: Some(5000),
             watchdog_limit_ms: None,
+            lifetime: None,
             knows_lease: false,
             lease: None,
         };
@@ -350,16 +360,25 @@ mod tests {
     }
 
     #[test]
+    fn an_older_executor_does_not_know_monitor_now() {
+        let text = r#"{"event":"welcome","protocol":1,"executor_pid":2,"boot_id":"b","recovered":[],"journal_records_lost":0}"#;
+        let welcome: ExecutorEvent = serde_json::from_str(text).expect("an event");
+        assert!(matches!(welcome, ExecutorEvent::Welcome { knows_monitor_now: false, .. }));
+    }
+
+    #[test]
     fn requests_survive_the_wire() {
         let only = Some((OperationName::Monitor, 10_000));
         for request in [
             ExecutorRequest::Execute(operation()),
             ExecutorRequest::ForgetResource { resource: "vm1".to_owned(), only },
+            ExecutorRequest::MonitorNow { resource: "vm1".to_owned() },
             ExecutorRequest::List,
             ExecutorRequest::Report {
                 allow_watchdog: true,
                 watchdog_timeout_ms: Some(5000),
                 watchdog_limit_ms: Some(7000),
+                lifetime: Some(crate::watchdog::ReportLifetime { restart_ms: 9, drained_restart_ms: Some(99) }),
                 knows_lease: true,
                 lease: Some(Box::default()),
             },

@@ -144,8 +144,7 @@ impl Task {
             let program = self.command.first().filter(|_| !self.has_started);
             let mut replacement =
                 program.and_then(|program| Replacement::if_outdated(welcome.executor_pid, program));
-            let recovered = !welcome.recovered.is_empty();
-            let Ok(mut reason) = self.serve(sender, receiver, recovered, &mut replacement).await else {
+            let Ok(mut reason) = self.serve(sender, receiver, &welcome, &mut replacement).await else {
                 return;
             };
             let successor = replacement.and_then(Replacement::finish);
@@ -217,14 +216,14 @@ impl Task {
         &mut self,
         mut sender: RequestSender,
         mut receiver: EventReceiver,
-        recovered: bool,
+        welcome: &ExecutorWelcome,
         replacement: &mut Option<Replacement>,
     ) -> Result<String, LoopGone> {
         self.connection += 1;
         if let Err(error) = sender.send(&wire::ExecutorRequest::List).await {
             return Ok(error.to_string());
         }
-        let mut session = Session::new(self.connection, recovered);
+        let mut session = Session::new(self.connection, !welcome.recovered.is_empty());
         let mut pings = tokio::time::interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -233,7 +232,7 @@ impl Task {
                     let Some(TaggedRequest { connection, mut request }) = order else { return Err(LoopGone) };
                     equip(&mut request);
                     let is_due = connection == self.connection && replacement.as_mut().is_none_or(|one| one.admits(&request));
-                    is_due.then_some(request)
+                    (is_due && welcome.knows(&request)).then_some(request)
                 }
                 request = due(replacement) => Some(request),
                 // The ping: a request that has no effect, and that executors of all releases answer.

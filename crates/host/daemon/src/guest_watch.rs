@@ -8,7 +8,9 @@ use std::time::Duration;
 
 use hafen_cib::values::parse_boolean;
 use hafen_health::StorageState;
-use hafen_health::guest::{ATTRIBUTE, Context, GuestCheck, GuestReport, Monitoring, OnFailure, Storage};
+use hafen_health::guest::{
+    ATTRIBUTE, Context, GuestCheck, GuestReport, Monitoring, OnFailure, REPORTED_MAXIMUM, Storage, Verdict,
+};
 use hafen_node::Node;
 use hafen_node::replica::HostState;
 use hafen_operations::guest_health::{WatchGuests, hypervisor_of, monitoring_of, report_in};
@@ -16,6 +18,7 @@ use hafen_operations::load::HostSession;
 use hafen_operations::{Failure, TransientChange};
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::Hypervisor;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::config::DaemonConfig;
@@ -37,6 +40,8 @@ struct Configured {
 
 pub(crate) struct GuestWatch {
     pub(crate) due: Instant,
+    /// The VMs that are to be restarted. Their monitors report that, so they should run at once.
+    pub(crate) failed: mpsc::Receiver<String>,
     socket: PathBuf,
     /// The configuration's digest, and its VMs by resource.
     vms: (String, BTreeMap<String, Configured>),
@@ -48,8 +53,22 @@ pub(crate) struct GuestWatch {
     publisher: Task<()>,
 }
 
+/// Returns the VMs whose verdict has just become a restart. Otherwise an ignored failure would cause a monitor in every round.
+fn new_restarts(before: Option<&GuestReport>, report: &GuestReport) -> Vec<String> {
+    let new = report.troubles.iter().filter(|(vm, trouble)| {
+        trouble.verdict == Verdict::Restart
+            && before.and_then(|before| before.troubles.get(*vm)) != Some(*trouble)
+    });
+    new.map(|(vm, _)| vm.clone()).collect()
+}
+
 /// Passes each round to the helper. That runs while the host has VMs, or resets to report.
-fn serve(rounds: &Receiver<WatchGuests>, latest: &Latest, open: impl Fn() -> Result<HostSession, Failure>) {
+fn serve(
+    rounds: &Receiver<WatchGuests>,
+    latest: &Latest,
+    failed: &mpsc::Sender<String>,
+    open: impl Fn() -> Result<HostSession, Failure>,
+) {
     let (mut session, mut has_warned) = (None, false);
     for round in rounds {
         let result = session.take().map_or_else(&open, Ok).and_then(|mut opened| {
@@ -66,7 +85,12 @@ fn serve(rounds: &Receiver<WatchGuests>, latest: &Latest, open: impl Fn() -> Res
             tracing::warn!("cannot watch the guests: {error}");
         }
         has_warned = result.is_err();
-        *latest.lock().unwrap_or_else(PoisonError::into_inner) = result.ok();
+        let mut last = latest.lock().unwrap_or_else(PoisonError::into_inner);
+        for vm in result.iter().flat_map(|report| new_restarts(last.as_ref(), report)) {
+            // If the queue is full, the monitor runs at its usual time.
+            let _ = failed.try_send(vm);
+        }
+        *last = result.ok();
     }
 }
 
@@ -95,12 +119,14 @@ impl GuestWatch {
     pub(crate) fn start(config: &DaemonConfig) -> Self {
         let ((rounds, queue), latest) = (sync_channel(0), Latest::default());
         let (socket, host, shared) = (config.socket(), config.host.clone(), Arc::clone(&latest));
-        let work = move || serve(&queue, &shared, || HostSession::open(&socket, &host));
+        let (failures, failed) = mpsc::channel(REPORTED_MAXIMUM);
+        let work = move || serve(&queue, &shared, &failures, || HostSession::open(&socket, &host));
         if let Err(error) = std::thread::Builder::new().name("guest watch".to_owned()).spawn(work) {
             tracing::warn!("cannot watch the guests: {error}");
         }
         Self {
             due: Instant::now(),
+            failed,
             socket: config.socket(),
             vms: Default::default(),
             rounds,
@@ -189,5 +215,27 @@ impl GuestWatch {
             (id.clone(), (vm.hypervisor, context))
         });
         Some(here.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_health::guest::{GuestFault, GuestTrouble, Obstacle};
+
+    use super::*;
+
+    fn report(verdict: Verdict, since_seconds: u64) -> GuestReport {
+        let trouble = GuestTrouble { fault: GuestFault::Panic, since_seconds, verdict, screenshot: false };
+        GuestReport { troubles: [("web".to_owned(), trouble)].into(), ..GuestReport::default() }
+    }
+
+    #[test]
+    fn a_monitor_is_requested_once_for_each_restart() {
+        let (waiting, restart) = (report(Verdict::Leave(Obstacle::Waiting), 1), report(Verdict::Restart, 1));
+        assert!(new_restarts(None, &waiting).is_empty());
+        assert_eq!(new_restarts(Some(&waiting), &restart), ["web"]);
+        assert!(new_restarts(Some(&restart), &restart).is_empty());
+        assert_eq!(new_restarts(None, &restart), ["web"]);
+        assert_eq!(new_restarts(Some(&restart), &report(Verdict::Restart, 2)), ["web"]);
     }
 }

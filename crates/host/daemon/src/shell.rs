@@ -109,6 +109,7 @@ async fn serve(
                     Some(usage) = shell.metrics.usage.recv() => shell.feed(Input::Usage(Box::new(usage))),
                     Some(result) = shell.copies.results.recv() => shell.feed(Input::Copies(result)),
                     Some(event) = shell.tasks.events.recv() => shell.tasks.handle(event),
+                    Some(vm) = shell.guests.failed.recv() => shell.dispatcher.monitor_now(vm),
                     Ok(()) = shell.probes.samples.changed() => shell.pass_samples(true),
                     _ = signals.recv() => shell.leave(),
                     () = tokio::time::sleep_until(until) => shell.timeout(),

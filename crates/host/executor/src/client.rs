@@ -44,6 +44,14 @@ pub struct ExecutorWelcome {
     pub recovered: Vec<OperationKey>,
     /// Records of the journal that could not be read.
     pub journal_records_lost: u64,
+    knows_monitor_now: bool,
+}
+
+impl ExecutorWelcome {
+    /// Whether this executor knows a request. One of an earlier release would end the connection.
+    pub fn knows(&self, request: &ExecutorRequest) -> bool {
+        self.knows_monitor_now || !matches!(request, ExecutorRequest::MonitorNow { .. })
+    }
 }
 
 /// Sends requests.
@@ -66,8 +74,11 @@ pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, Exe
             boot_id,
             recovered,
             journal_records_lost,
+            knows_monitor_now,
         } => {
-            Ok((sender, receiver, ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost }))
+            let welcome =
+                ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost, knows_monitor_now };
+            Ok((sender, receiver, welcome))
         }
         ExecutorEvent::Rejected { reason } => Err(ClientError::Rejected(reason)),
         other => Err(ClientError::Unexpected(format!("{other:?}"))),

@@ -77,6 +77,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
         boot_id: boot_id()?,
         recovered: recovered.clone(),
         journal_records_lost: replay.records_lost,
+        knows_monitor_now: true,
     };
     log_recovered(&recovered);
     hafen_sys::raise_thread_priority();
@@ -238,6 +239,7 @@ impl Shell {
                 let before = self.daemon.replace(DaemonConnection::new(id, write, peer));
                 (self.hears_of_starts, self.hears_of_lease) = (false, false);
                 info!(replaced = before.is_some(), "a daemon has connected");
+                self.guard.change(Guard::daemon_started);
                 let welcome = self.welcome.clone();
                 self.send_event(&welcome);
                 self.feed(Input::Connected);
@@ -253,6 +255,7 @@ impl Shell {
                         allow_watchdog,
                         watchdog_timeout_ms,
                         watchdog_limit_ms,
+                        lifetime,
                         knows_lease,
                         lease,
                     } => {
@@ -263,6 +266,7 @@ impl Shell {
                             allow_watchdog,
                             watchdog_timeout_ms,
                             watchdog_limit_ms,
+                            lifetime,
                             lease.map(|order| *order),
                         );
                     }
@@ -278,6 +282,7 @@ impl Shell {
             Incoming::Closed(id, reason) => {
                 if self.daemon.as_ref().is_some_and(|daemon| daemon.id == id) {
                     info!(reason, "the daemon is gone; operations go on");
+                    self.guard.change(Guard::daemon_ended);
                     self.daemon = None;
                 }
                 None

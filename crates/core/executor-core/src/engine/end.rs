@@ -85,7 +85,7 @@ impl Engine {
         let key = (operation.task.clone(), operation.interval_ms);
         let resource = self.resources.get_mut(&operation.resource);
         if let Some(recurring) = resource.and_then(|resource| resource.recurring.get_mut(&key)) {
-            recurring.due_ms = now.monotonic_ms.saturating_add(operation.interval_ms);
+            recurring.due_ms = recurring.due_ms.min(now.monotonic_ms.saturating_add(operation.interval_ms));
         }
         if changed {
             let seconds = now.wall_seconds;

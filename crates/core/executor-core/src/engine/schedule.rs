@@ -29,6 +29,19 @@ impl Engine {
         }
     }
 
+    /// Makes a resource's most frequent monitor due. Only that one, since each monitor would count the failure again. A run in
+    /// progress may have missed the failure, so another follows it. A monitor that has no result yet keeps its start delay.
+    pub(super) fn monitor_now(&mut self, now: Now, name: String) {
+        let Some(resource) = self.resources.get_mut(&name) else { return };
+        let monitor = resource.recurring.iter_mut().find(|((task, _), _)| *task == OperationName::Monitor);
+        let Some(((_, interval_ms), recurring)) = monitor else { return };
+        let key = OperationKey { resource: name, task: OperationName::Monitor, interval_ms: *interval_ms };
+        let last = self.state.history.get(&key).and_then(|history| history.last.as_ref());
+        if last.is_some_and(|last| last.call_id == recurring.call_id) {
+            recurring.due_ms = recurring.due_ms.min(now.monotonic_ms);
+        }
+    }
+
     /// Returns the idle resources that have an operation due, longest waiting first.
     fn due_resources(&self, now: Now) -> Vec<String> {
         if self.runs.len() >= self.concurrent_runs_limit {

@@ -1,5 +1,7 @@
 //! Tests of the engine alone, with simulated time and agents.
 
+mod monitor_now;
+
 use super::*;
 use crate::AgentName;
 use crate::state::History;

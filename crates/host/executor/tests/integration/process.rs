@@ -333,3 +333,17 @@ async fn a_quick_check_stands_in_only_for_a_recurring_monitor_that_succeeds() {
     std::fs::remove_file(host.path().join("quick")).expect("removed");
     assert_eq!(short(&daemon.result().await), "quick monitor 7 0");
 }
+
+#[tokio::test]
+async fn a_recurring_monitor_runs_at_once_on_request() {
+    let mut host = Host::new();
+    host.start();
+    let mut daemon = host.connect().await;
+    daemon.execute("vm1", "monitor", 3_600_000).await;
+    assert_eq!(short(&daemon.result().await), "vm1 monitor 0 0");
+    host.behaviour("monitor", "rc=1");
+    let request = ExecutorRequest::MonitorNow { resource: "vm1".to_owned() };
+    assert!(daemon.welcome.knows(&request));
+    daemon.send(request).await;
+    assert_eq!(short(&daemon.result().await), "vm1 monitor 1 0");
+}
