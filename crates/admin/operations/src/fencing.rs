@@ -64,7 +64,7 @@ impl Cluster {
 
     /// Tests a host's fence devices by fencing it.
     pub fn drill(&mut self, host: &str, limit: Duration) -> Result<DrillResult, Failure> {
-        crate::self_fencing::must_not_be_needed(&self.running()?.status()?, host)?;
+        crate::self_fencing::refuse_second_reset(&self.running()?.status()?, host)?;
         self.ask(host, Request::FenceDrill { host: Some(host.to_owned()), real: true }, limit)
     }
 

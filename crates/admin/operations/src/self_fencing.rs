@@ -18,7 +18,7 @@ use crate::{Cluster, Failure, names};
 pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
-pub(crate) use drill::must_not_be_needed;
+pub(crate) use drill::refuse_second_reset;
 pub use drill::second_reset_warning;
 pub use facts::LeaseFacts;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};

@@ -44,6 +44,13 @@ pub struct HostLease {
     pub twin: bool,
 }
 
+impl HostLease {
+    /// Whether the host has a lease that only its peers renew. It is reset if their answers stop.
+    pub fn depends_on_peers(&self) -> bool {
+        self.state == LeaseState::Held && self.disk != DiskState::Working
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LeaseState {

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-use hafen_api::lease::{DiskState, HostLease, LeaseState, LeaseStatus, Stage};
+use hafen_api::lease::{DiskState, HostLease, LeaseStatus, Stage};
 use hafen_api::{FenceCheck, FenceRecord, NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_cib::views::LEASE_DEVICE;
@@ -60,7 +60,7 @@ fn renewed(lease: &LeaseStatus, host: Option<&HostLease>, all_are_up: bool) -> R
 pub fn second_reset_warning(status: &StatusReport, host: &str) -> Option<String> {
     let lacks_disk = |name: &str| {
         let own = status.lease.as_ref().and_then(|lease| lease.hosts.get(name)?.as_ref());
-        own.is_some_and(|own| own.state == LeaseState::Held && own.disk != DiskState::Working)
+        own.is_some_and(HostLease::depends_on_peers)
     };
     let other =
         status.hosts.iter().find(|one| one.name != host && one.is_member() && lacks_disk(&one.name))?;
@@ -71,7 +71,7 @@ pub fn second_reset_warning(status: &StatusReport, host: &str) -> Option<String>
 }
 
 /// Refuses a real drill of `host` that could reset another host too.
-pub(crate) fn must_not_be_needed(status: &StatusReport, host: &str) -> Result<(), Failure> {
+pub(crate) fn refuse_second_reset(status: &StatusReport, host: &str) -> Result<(), Failure> {
     match second_reset_warning(status, host) {
         Some(warning) => Err(refusal(format!("{warning}. Repair the storage first"))),
         None => Ok(()),
@@ -94,7 +94,7 @@ fn must_be_empty(status: &StatusReport, host: &str) -> Result<(), Failure> {
         () if !is_standby || runs => format!(
             "if the watchdog of {host} did not fire, its VMs would run twice. First empty it with `hafen node standby {host}`"
         ),
-        () => return must_not_be_needed(status, host),
+        () => return refuse_second_reset(status, host),
     }))
 }
 
@@ -179,6 +179,7 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
+    use hafen_api::lease::LeaseState;
     use hafen_api::{HostReport, ResourceReport};
 
     use super::*;

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::ProofLevel;
-use hafen_api::lease::{DiskState, HostLease, LeaseState, Timings};
+use hafen_api::lease::{HostLease, LeaseState, Timings};
 use hafen_cib::views::LeaseActivation;
 use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
@@ -183,8 +183,7 @@ impl Node {
 
     /// Whether a host has a lease, and only its peers renew it.
     fn lives_on_answers(&self, record: &HostRecord) -> bool {
-        self.lease_of(record)
-            .is_some_and(|lease| lease.state == LeaseState::Held && lease.disk != DiskState::Working)
+        self.lease_of(record).is_some_and(|lease| lease.depends_on_peers())
     }
 
     /// Whether a host lives on the answers of its peers, and too few will remain after the requested shutdowns. One that leaves
