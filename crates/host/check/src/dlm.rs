@@ -2,6 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_membership::link::dlm;
+use hafen_membership::link::sctp::{self, SctpFault};
 use hafen_system::Host;
 use hafen_system::corosync_conf::NodeEntry;
 
@@ -14,10 +15,26 @@ pub(crate) fn collect(host: &Host, nodes: &[NodeEntry], input: &mut CheckInput) 
         return;
     }
     input.dlm = dlm::facts_of(host, nodes);
+    if let Some(conf) = input.conf.as_ref().filter(|conf| conf.dlm_uses_sctp()) {
+        input.sctp_faults = sctp::faults(host, nodes, &conf.links());
+    }
+}
+
+/// Whether Corosync has no connection there either, which is reported as such.
+fn is_down(input: &CheckInput, fault: &SctpFault) -> bool {
+    let SctpFault::Blocked { from, to, link } = fault else { return false };
+    let id = input.conf.as_ref().and_then(|conf| conf.node(to)).map(|node| node.id);
+    let mut states =
+        input.known().into_iter().filter(|facts| facts.name == *from).flat_map(|facts| &facts.check.links);
+    states.any(|state| Some(state.to) == id && state.link == *link && !state.connected)
 }
 
 pub(crate) fn judge(input: &CheckInput, lines: &mut CheckResults) {
     let Some(conf) = &input.conf else { return };
+    for (what, hint) in input.sctp_faults.iter().filter(|fault| !is_down(input, fault)).map(SctpFault::texts)
+    {
+        lines.error(Topic::Ports, what, hint);
+    }
     let protocol = |uses_sctp: bool| if uses_sctp { "SCTP" } else { "TCP" };
     for (name, facts) in &input.dlm {
         if facts.uses_sctp != conf.dlm_uses_sctp() {
@@ -50,6 +67,7 @@ pub(crate) fn judge(input: &CheckInput, lines: &mut CheckResults) {
 #[cfg(test)]
 mod tests {
     use hafen_peer::request::links::DlmFacts;
+    use hafen_system::corosync_links::LinkState;
 
     use super::*;
     use crate::Level;
@@ -60,6 +78,19 @@ mod tests {
         let mut lines = CheckResults::default();
         judge(&CheckInput { conf: conf.parse().ok(), ..input }, &mut lines);
         lines.0.iter().map(|line| line.level).collect()
+    }
+
+    #[test]
+    fn blocked_sctp_is_an_error_unless_the_whole_link_is_down() {
+        let of = |connected: bool| {
+            let blocked = SctpFault::Blocked { from: "b".to_owned(), to: "a".to_owned(), link: 1 };
+            let mut input = CheckInput { sctp_faults: vec![blocked], ..CheckInput::default() };
+            input.facts.name.push('b');
+            input.facts.check.links.push(LinkState { link: 1, to: 1, connected });
+            levels(input)
+        };
+        assert_eq!(of(true), [Level::Error]);
+        assert!(of(false).is_empty());
     }
 
     #[test]

@@ -213,6 +213,8 @@ pub struct CheckInput {
     pub cabling: BTreeMap<String, hafen_peer::request::links::Cabling>,
     /// The facts of the hosts that run the DLM.
     pub dlm: BTreeMap<String, hafen_peer::request::links::DlmFacts>,
+    /// The reasons why the DLM cannot connect the hosts over SCTP.
+    pub sctp_faults: Vec<hafen_membership::link::sctp::SctpFault>,
     /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }

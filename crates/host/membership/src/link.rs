@@ -4,6 +4,7 @@ pub mod disk;
 pub mod dlm;
 pub mod fallback;
 pub mod remove;
+pub mod sctp;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -108,12 +109,15 @@ fn require_knet(conf: &CorosyncConf) -> Result<(), HostError> {
     ))
 }
 
+fn is_dlm(agent: &str) -> bool {
+    ["ocf:hafen:dlm", "ocf:pacemaker:controld"].contains(&agent)
+}
+
 /// Returns the ID of the DLM's resource, if it runs on any host.
 fn running_dlm(host: &Host) -> Result<Option<String>, HostError> {
     let status = running::status(host).ok_or_else(|| {
         HostError::unreachable("this host's daemon does not answer", "Start it with `systemctl start hafen`")
     })?;
-    let is_dlm = |agent: &str| ["ocf:hafen:dlm", "ocf:pacemaker:controld"].contains(&agent);
     Ok(status.resources.into_iter().find(|one| is_dlm(&one.agent) && !one.hosts.is_empty()).map(|one| one.id))
 }
 
@@ -162,7 +166,7 @@ fn next_number(host: &Host, conf: &CorosyncConf) -> Result<u8, HostError> {
 /// network does not determine. If the link exists, a possibly interrupted change is completed.
 ///
 /// # Errors
-/// If a host has no address in that network or does not reply, or the transport supports only one link.
+/// If a host has no address in that network or does not reply, the transport supports only one link, or the DLM could not use SCTP.
 pub fn add(
     host: &Host,
     text: &str,
@@ -211,7 +215,11 @@ pub fn add(
         addresses.insert(name, address);
     }
     if let Some(kind) = kind {
-        return fallback::add(host, kind, &addresses, |_| {}).map(|link| AddedLink { link, addresses });
+        return fallback::add(host, kind, &addresses, false, |_| {})
+            .map(|link| AddedLink { link, addresses });
+    }
+    if sctp::has_dlm(host) {
+        sctp::require_for_link(host, &conf, link, None, &addresses)?;
     }
     change::change(host, &BTreeSet::new(), |conf| {
         conf.add_link(link, None, &addresses);

@@ -85,6 +85,7 @@ fn add_membership(methods: &mut Methods) {
     });
     add(methods, hafen_membership::link::states);
     add(methods, hafen_membership::link::dlm::facts);
+    add(methods, hafen_membership::link::sctp::probe);
     add(methods, hafen_membership::quorum_device::step);
     add(methods, |host, _: calls::GetRenewal| renewal::state(host));
     add(methods, |host, calls::RenewCertificates { step }| {

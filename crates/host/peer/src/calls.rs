@@ -1,6 +1,7 @@
 //! The methods of the peer service, which one cluster host calls on another.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use hafen_alerts::AlertMessage;
@@ -9,7 +10,7 @@ use hafen_system::corosync_links::LinkState;
 use serde::{Deserialize, Serialize};
 
 use crate::request::facts::{HostFacts, LinkMeasure, RunningConfig};
-use crate::request::links::{Cabling, DlmFacts, QuorumDeviceStep};
+use crate::request::links::{Cabling, DlmFacts, QuorumDeviceStep, SctpProbe};
 use crate::request::site::{DrbdAction, NetworkChangePhase, WorkRequest};
 use crate::request::vm::{LibvirtOptions, LibvirtOutcome, LockTest, ManagedVm, VmFacts};
 use crate::request::{ConfigOffer, FileContent, FileState, KeyStep, LinkTarget, RenewalState, RenewalStep};
@@ -78,6 +79,8 @@ hafen_rpc::calls! {
     "corosync.links" => GetLinkStates {} -> Vec<LinkState>, timeout = LINKS_TIMEOUT;
     /// Returns the facts of the host's DLM, if it runs.
     "dlm.facts" => GetDlmFacts {} -> Option<DlmFacts>, timeout = LINKS_TIMEOUT;
+    /// Loads the kernel's SCTP, and tests whether that reaches the DLM's port at these addresses.
+    "dlm.probe-sctp" => ProbeSctp { addresses: Vec<IpAddr> } -> SctpProbe, timeout = LINKS_TIMEOUT;
     /// Runs a step of adding or removing the quorum device.
     "corosync.quorum-device" => RunQuorumDeviceStep { step: QuorumDeviceStep } -> (), timeout = QUORUM_DEVICE_TIMEOUT;
     /// Runs a step of renewing Corosync's key.

@@ -9,7 +9,7 @@ use hafen_analysis::UnplacedResource;
 use hafen_api::{NodeState, StatusReport};
 use hafen_cib::Cib;
 use hafen_client::Waiting;
-use hafen_membership::running;
+use hafen_membership::{link, running};
 use hafen_operations::self_fencing::LeaseOptions;
 use hafen_operations::{Failure, HostMode, TransientChange, fallback_links};
 use hafen_peer::calls::{GetNetworkPhase, ResumeNetworkChange, RunSiteWork};
@@ -165,6 +165,9 @@ impl Apply<'_> {
         }
         self.admit(&plan)?;
         self.add_lease_disk(&plan, tell)?;
+        if self.site.has_locks() {
+            link::sctp::require_for_new_dlm(self.host)?;
+        }
         if let Some(group) = plan.groups.first() {
             if group.host != self.host.name {
                 let fix = format!("Run `hafen site apply` on {} with the same file", group.host);

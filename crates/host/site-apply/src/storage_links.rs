@@ -161,7 +161,7 @@ pub(crate) fn add_missing(
     progress: &mut dyn FnMut(&str),
 ) -> Result<(), HostError> {
     for StorageNetwork { range, addresses } in plan(host, site, now)?.add {
-        progress(&match fallback::add_storage(host, &addresses) {
+        progress(&match fallback::add_storage(host, &addresses, site.has_locks()) {
             Ok(number) => {
                 format!("The storage network {range} is link {number} of the cluster, as a fallback.")
             }

@@ -14,6 +14,7 @@ pub mod local_daemon;
 pub mod network;
 mod paths;
 pub mod roster;
+pub mod sctp;
 pub mod services;
 pub mod surroundings;
 pub mod update;

@@ -89,7 +89,7 @@ pub fn add(host: &Host, path: &str) -> Result<AddedLink, HostError> {
         })?;
         return Ok(AddedLink { link, addresses });
     }
-    let link = fallback::add(host, FallbackKind::Disk, &addresses, name_disk)?;
+    let link = fallback::add(host, FallbackKind::Disk, &addresses, false, name_disk)?;
     Ok(AddedLink { link, addresses })
 }
 

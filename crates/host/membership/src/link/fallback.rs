@@ -10,7 +10,7 @@ use hafen_system::corosync_conf::{CorosyncConf, FallbackKind};
 use hafen_system::corosync_links::{self, LinkState};
 use hafen_system::{Host, HostError};
 
-use super::{refuse_dlm_over_tcp, remove, require_knet, require_release, running_dlm};
+use super::{refuse_dlm_over_tcp, remove, require_knet, require_release, running_dlm, sctp};
 use crate::change;
 
 /// Limit of all links, for adding a fallback link. `dlm_controld` has room for no more addresses of a host.
@@ -50,7 +50,7 @@ pub fn next_number(host: &Host, conf: &CorosyncConf, kind: FallbackKind) -> Resu
 }
 
 /// Adds a fallback link with each host's address, and returns its number. `edit` makes further changes in the same step. The
-/// caller holds this host's lock.
+/// caller holds this host's lock. With `expects_dlm`, the link must suit a DLM that the cluster does not have yet.
 ///
 /// # Errors
 /// A host does not answer or has an older release, or the link does not connect. It is then removed again.
@@ -58,11 +58,15 @@ pub(super) fn add(
     host: &Host,
     kind: FallbackKind,
     addresses: &BTreeMap<String, String>,
+    expects_dlm: bool,
     edit: impl FnOnce(&mut CorosyncConf),
 ) -> Result<u8, HostError> {
     let conf = host.corosync_conf()?;
     let link = next_number(host, &conf, kind)?;
     require_release(host, &conf)?;
+    if expects_dlm || sctp::has_dlm(host) {
+        sctp::require_for_link(host, &conf, link, Some(kind), addresses)?;
+    }
     change::change(host, &BTreeSet::new(), |conf| {
         conf.add_link(link, Some(kind), addresses);
         edit(conf);
@@ -87,13 +91,17 @@ pub(super) fn add(
     ))
 }
 
-/// Adds a storage network as a fallback link, and returns its number.
+/// Adds a storage network as a fallback link, and returns its number. With `expects_dlm`, the cluster is about to get a DLM.
 ///
 /// # Errors
-/// See [`next_number`]. Also if a host does not answer, or the link does not connect.
-pub fn add_storage(host: &Host, addresses: &BTreeMap<String, String>) -> Result<u8, HostError> {
+/// See [`next_number`]. Also if a host does not answer, the link does not connect, or the DLM could not use SCTP.
+pub fn add_storage(
+    host: &Host,
+    addresses: &BTreeMap<String, String>,
+    expects_dlm: bool,
+) -> Result<u8, HostError> {
     let _lock = host.lock()?;
-    add(host, FallbackKind::Storage, addresses, |_| {})
+    add(host, FallbackKind::Storage, addresses, expects_dlm, |_| {})
 }
 
 /// Waits until a link connects this host to all others.

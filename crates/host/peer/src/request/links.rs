@@ -36,6 +36,18 @@ pub struct DlmFacts {
     pub lost: Vec<IpAddr>,
 }
 
+/// The result of a host's test of SCTP.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum SctpProbe {
+    /// The DLM is not installed, so nothing was tested.
+    NoDlm,
+    /// The kernel has no SCTP.
+    NoModule,
+    /// The addresses that did not answer.
+    Unanswered(Vec<IpAddr>),
+}
+
 /// The network cards that a host uses for the cluster and for its storage.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
