@@ -29,6 +29,8 @@ use crate::operation::OperationMeta;
 const LOCKSPACES: &str = "/sys/kernel/dlm";
 /// The file that selects OCFS2's cluster stack.
 const OCFS2_STACK: &str = "/sys/fs/ocfs2/cluster_stack";
+/// Unless this is 0, an SCTP connection leaves out link-local addresses, and private ones if it goes to a public address.
+const SCTP_SCOPE_POLICY: &str = "/proc/sys/net/sctp/addr_scope_policy";
 /// Timeout for a change of corosync.conf to be committed, and again for Corosync to load it.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The agents of this module.
@@ -284,6 +286,10 @@ impl Tools {
             }
             let conf = self.settled_conf(&paths)?;
             let protocol = if conf.dlm_uses_sctp() { "sctp" } else { "tcp" };
+            // Fallback links often have such addresses. The DLM also works without them, so a failure is ignored.
+            if !conf.fallback_links().is_empty() && hafen_system::sctp::load() {
+                let _ = fs::write(SCTP_SCOPE_POLICY, "0");
+            }
             // Hafen itself fences the hosts that it has not seen since the start.
             proof::configure().map_err(|why| AgentError::new(OcfCode::NotInstalled, why))?;
             self.run(&format!(
