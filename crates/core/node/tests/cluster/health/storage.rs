@@ -93,6 +93,25 @@ fn an_outage_of_all_hosts_changes_nothing_although_monitors_fail_and_hosts_recov
 }
 
 #[test]
+fn a_start_that_failed_before_the_storage_appeared_is_repeated() {
+    let mount = r#"<clone id="mounts"><primitive id="mount" class="ocf" provider="heartbeat" type="Filesystem">
+<instance_attributes id="mount-i"><nvpair id="mount-d" name="directory" value="/san"/></instance_attributes>
+<operations><op id="mount-monitor" name="monitor" interval="10s"/></operations></primitive></clone>"#;
+    let mut site = Site::with(3, mount, "");
+    site.lose(&[3], StorageState::Gone);
+    site.world.agents.fail(3, "mount", "start", 1);
+    site.pass(5);
+    site.world.monitor_finds(3, "mount_monitor_10000", 7);
+    site.pass(120);
+    assert_eq!(site.count("start mount"), 1, "{}", site.world.story());
+    assert!(!site.world.running_on("mount").contains(&3));
+    site.world.agents.work(3, "mount", "start");
+    site.restore(3);
+    site.until(30, |site| site.world.running_on("mount").contains(&3));
+    assert!(site.fenced().is_empty(), "{}", site.world.story());
+}
+
+#[test]
 fn a_host_that_stays_without_storage_long_after_a_common_outage_is_fenced() {
     let mut site = Site::new(3);
     site.lose(&[1, 2, 3], StorageState::Silent);
