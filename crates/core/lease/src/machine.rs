@@ -143,7 +143,7 @@ impl Lease {
     pub fn poll_timeout(&self) -> Option<u64> {
         let request_ms = self.settings().map(|_| self.network.request_due_ms);
         let expiry_ms = self.state.until_ms.filter(|_| self.state.reset.is_none());
-        [request_ms, expiry_ms, self.round_due_ms()].into_iter().flatten().min()
+        [request_ms, expiry_ms, self.give_up_due_ms(), self.round_due_ms()].into_iter().flatten().min()
     }
 
     pub fn handle_timeout(&mut self, now_ms: u64) {
@@ -349,9 +349,28 @@ impl Lease {
         self.disk.state(self.now_ms, self.timings()) == DiskState::Working
     }
 
+    fn is_idle(&self) -> bool {
+        let order = &self.state.order;
+        order.without_quorum && (order.runs_nothing || makes!(self, GiveUpWhileRunning))
+    }
+
+    /// When an idle host gives its lease up, instead of being reset: at the last moment at which it may feed its watchdog. It is
+    /// then like a host that has booted. The lease must count, because only then is a start without it refused.
+    fn give_up_due_ms(&self) -> Option<u64> {
+        let counts = self.settings()?.counts || makes!(self, GiveUpUncounted);
+        let until_ms =
+            self.state.until_ms.filter(|_| counts && self.is_idle() && self.state.reset.is_none())?;
+        Some(until_ms.saturating_sub(self.state.watchdog_ms.unwrap_or(0).saturating_mul(2)))
+    }
+
     /// Moves the clock. A lease that has expired is never renewed, because the others may have taken over.
     fn advance(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
+        if self.give_up_due_ms().is_some_and(|due_ms| due_ms <= now_ms) {
+            (self.state.until_ms, self.state.is_held) = (None, makes!(self, GiveUpOnlyDeadline));
+            self.waiting_since_ms = now_ms;
+            self.verdicts.clear();
+        }
         if self.state.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
             self.state.reset.get_or_insert(ResetCause::NotRenewed);
         }

@@ -27,6 +27,9 @@ pub struct Order {
     pub alone: Option<u64>,
     /// Whether this host is known to run nothing.
     pub runs_nothing: bool,
+    /// Whether this host lacks quorum, and so relies on no proof that it has given. If it also runs nothing, it is not reset.
+    #[serde(default)]
+    pub without_quorum: bool,
     pub version: Version,
     /// The wanted proofs, each by an ID that is never used again.
     pub proofs: BTreeMap<String, ProofRequest>,

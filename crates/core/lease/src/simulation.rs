@@ -2,7 +2,8 @@
 //! packets, clocks that drift, and watchdogs that are fed at the worst moment.
 //!
 //! Its daemons are hostile. They start a VM whenever the lease allows it, and ask for proofs at random. The lease alone must keep
-//! its promise: a host that is proven off runs nothing, and starts nothing until its prover admits it again.
+//! its promise: a host that is proven off runs nothing, and starts nothing until its prover admits it again, or has
+//! given up its own lease.
 
 mod faults;
 mod io;
@@ -12,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::io::{Cells, DiskFault, Io};
 use crate::{
-    Host, Key, Lease, Order, Output, Packet, ProofKind, Report, Saved, Settings, Setup, Timings, Verdict,
+    Host, Key, Lease, LeaseState, Order, Output, Packet, ProofKind, Report, Saved, Settings, Setup, Timings,
+    Verdict,
 };
 
 /// A deliberate bug. Each leaves out one rule.
@@ -56,6 +58,12 @@ pub(crate) enum Mistake {
     IgnoreAlone,
     IgnoreExempt,
     IgnoreVersion,
+    /// A host without quorum gives its lease up although it runs something.
+    GiveUpWhileRunning,
+    /// It gives up a lease that does not count for it yet, and so can start without one.
+    GiveUpUncounted,
+    /// It drops its deadline, and still counts as holding the lease.
+    GiveUpOnlyDeadline,
 }
 
 /// SplitMix64.
@@ -139,6 +147,8 @@ struct World {
     is_hostile: bool,
     /// Whether the hosts' lists may differ. A host cannot see the exclusion by one that it does not know.
     lists_differ: bool,
+    /// Whether daemons report at random that they lack quorum.
+    loses_quorum: bool,
     activation: u64,
     proofs: u32,
     violation: Option<String>,
@@ -158,6 +168,7 @@ impl World {
             links: BTreeMap::new(),
             is_hostile: false,
             lists_differ: false,
+            loses_quorum: false,
             activation: 1,
             proofs: 0,
             violation: None,
@@ -325,7 +336,7 @@ impl World {
             machine.wake_ms = now_ms + pause_ms;
             self.after(pause_ms, Event::Wake(host));
         }
-        if self.machines[&host].starts_at_once {
+        if self.machines[&host].starts_at_once && !self.machines[&host].order.without_quorum {
             self.start_vm(host);
         }
     }
@@ -363,6 +374,10 @@ impl World {
                     .flat_map(|report| &report.verdicts)
                     .filter(|(_, one)| **one == Verdict::Off);
                 let proven: Vec<String> = proven.map(|(id, _)| id.clone()).collect();
+                let has_no_lease = report.as_ref().is_some_and(|one| one.own.state == LeaseState::Acquiring);
+                if has_no_lease && self.loses_quorum {
+                    self.machine(host).taken_over.clear();
+                }
                 self.machine(host).report = report.map(|report| *report);
                 proven.iter().for_each(|id| self.proven_off(host, id));
             }

@@ -156,6 +156,8 @@ impl Lease {
         let without_lease = if runs_nothing && is_free { Mode::Released } else { Mode::Exempt };
         // `armed` would bind a host that runs something, and only another write frees it. So a write must have worked first.
         let is_writable = self.disk.has_written && self.disk.error.is_none();
+        // `alone` on an idle host would only keep the others from starting without it.
+        let stays_alone = state.order.members.is_empty() && !self.is_idle();
         match state.order.leave {
             _ if state.is_off => Mode::Exempt,
             Some(Leave::Released) => Mode::Released,
@@ -165,9 +167,7 @@ impl Lease {
             None if !state.is_held && (self.is_excluded() || self.awaits_peers()) => without_lease,
             None if state.is_held && state.order.alone.is_some() => Mode::Alone,
             // Without a working disk, the deadline could not be lifted again.
-            None if self.is_alone() && (state.order.members.is_empty() || self.disk.error.is_some()) => {
-                Mode::Alone
-            }
+            None if self.is_alone() && (stays_alone || self.disk.error.is_some()) => Mode::Alone,
             None => Mode::Armed,
         }
     }

@@ -16,6 +16,7 @@ impl World {
         let hosts = [2, 2, 3, 2, 4, 2, 3, 5][(seed % 8) as usize];
         let mut world = Self::new(hosts, seed, mistake);
         (world.is_hostile, world.lists_differ) = (true, hosts > 2 && seed.is_multiple_of(3));
+        world.loses_quorum = seed.is_multiple_of(5);
         for host in 1..=hosts {
             let rate = 1_000 - DRIFT + world.random.below(3) * DRIFT;
             let starts_at_once = world.random.percent(80);
@@ -124,7 +125,18 @@ impl World {
         machine.order.proofs.retain(|_, request| request.host != other);
         machine.order.members.insert(other);
         machine.order.off.remove(&other);
-        machine.order.alone = None;
+        (machine.order.alone, machine.order.without_quorum) = (None, false);
+        self.send_order(host);
+    }
+
+    /// Lets a host lose quorum, and perhaps stop its VM.
+    pub(super) fn lose_quorum(&mut self, host: Host, stops_vm: bool) {
+        let machine = self.machine(host);
+        machine.order.members.clear();
+        (machine.order.alone, machine.order.without_quorum) = (None, true);
+        if stops_vm {
+            machine.runs_until_ms = 0;
+        }
         self.send_order(host);
     }
 
@@ -133,9 +145,10 @@ impl World {
             return;
         }
         let (now_ms, roll, lists_differ) = (self.now_ms, self.random.below(1_000), self.lists_differ);
-        let act = self.random.below(16);
+        let (act, loses_quorum) = (self.random.below(16), self.loses_quorum);
         let machine = self.machine(host);
         match act {
+            0 | 1 | 14 if loses_quorum => self.lose_quorum(host, roll < 800),
             0..=4 => self.admit(host, other),
             5 | 6 => machine.order.alone = Some(now_ms),
             7 => self.commit_alone(host),

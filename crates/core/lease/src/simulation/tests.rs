@@ -203,6 +203,59 @@ fn a_newer_configuration_must_keep_the_other_host_from_starting() {
     });
 }
 
+/// Pulls all cables of host 2, which lacks quorum, and lets host 1 fence it.
+fn cut_off(world: &mut World, stops_vm: bool) {
+    world.machine(2).starts_at_once = false;
+    world.lose_quorum(2, stops_vm);
+    world.break_disk(2, Fault::Stalls, FOR_EVER_MS);
+    world.cut_network(2, FOR_EVER_MS);
+    world.ask_for_proof(1, 2, ProofKind::Fence);
+}
+
+#[test]
+fn a_host_that_gives_its_lease_up_must_run_and_start_nothing() {
+    is_needed(Mistake::GiveUpWhileRunning, 2, |world| cut_off(world, false));
+    is_needed(Mistake::GiveUpOnlyDeadline, 2, |world| {
+        cut_off(world, true);
+        world.run(40_000);
+        world.start_vm(2);
+    });
+    is_needed(Mistake::GiveUpUncounted, 2, |world| {
+        world.machine(2).settings.iter_mut().for_each(|settings| settings.counts = false);
+        cut_off(world, true);
+        world.run(22_000);
+        world.start_vm(2);
+    });
+}
+
+#[test]
+fn the_last_host_of_three_is_not_reset_once_it_runs_nothing() {
+    for kind in [Fault::Stalls, Fault::Fails] {
+        let mut world = running(3, 1);
+        (1..=2).for_each(|host| world.power_off(host));
+        world.lose_quorum(3, false);
+        world.break_disk(3, kind, 100_000);
+        world.run(10_000);
+        world.lose_quorum(3, true);
+        world.run(80_000);
+        world.start_vm(3);
+        assert!(!world.runs(3) && world.own(3).state == LeaseState::NoDisk);
+        world.run(20_000);
+        assert_eq!((world.resets(), world.own(3).state), (vec![0, 0, 0], LeaseState::Held));
+    }
+}
+
+#[test]
+fn a_host_without_quorum_stays_alone_only_while_it_runs_something() {
+    let mut world = running(3, 1);
+    world.go_alone(3);
+    for (stops_vm, state) in [(false, LeaseState::Alone), (true, LeaseState::Held)] {
+        world.lose_quorum(3, stops_vm);
+        world.run(3_000);
+        assert_eq!(world.own(3).state, state);
+    }
+}
+
 #[test]
 fn a_host_without_power_is_taken_over_in_time() {
     for (hosts, seed) in [(2, 1), (2, 4), (2, 7), (3, 2), (5, 3)] {

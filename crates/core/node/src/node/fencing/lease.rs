@@ -198,6 +198,7 @@ impl Node {
             off: with(&|_, state| matches!(state, HostState::Down { proof: Some(_) })),
             alone: self.lease.alone_since_ms,
             runs_nothing: self.runs_nothing(),
+            without_quorum: self.quorum.quorate() == Some(false) || self.membership.phase == Phase::Detached,
             version: [
                 version.admin_epoch,
                 version.lineage.term,
