@@ -7,6 +7,7 @@ use std::ops::Range;
 use hafen_api::health::{
     BridgeSample, HEARD_FOR_MS, Response, SAMPLES_EVERY_MS, Samples, StorageSample, StorageState, Uplink,
 };
+use hafen_cib::{Cib, Element};
 use hafen_node::Input;
 use hafen_operation_name::OperationName;
 use hafen_protocol::message::{Execute, FenceStart};
@@ -30,6 +31,8 @@ const LAG_MS: u64 = 20_000;
 const ACTS_WITHIN_MS: u64 = 75_000;
 /// Time for which no VM may return to a host whose bridge has failed.
 const AVOIDED_MS: u64 = 280_000;
+/// Time after its power-on within which a host has joined, and has got the VMs that prefer it.
+const FAILS_BACK_WITHIN_MS: u64 = 120_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Health {
@@ -38,6 +41,8 @@ pub(super) struct Health {
     vms: BTreeMap<String, Vm>,
     /// For each VM that was stopped with writes in a queue: the host, its boot, and when the writes land.
     queued: BTreeMap<String, (HostId, u64, u64)>,
+    /// For each VM whose fail-back has begun: the operations that are left.
+    fail_backs: BTreeMap<String, Vec<(HostId, OperationName)>>,
 }
 
 impl Health {
@@ -50,6 +55,7 @@ impl Health {
             outages: outage::draw(profile, options.hosts, options.faults_until_ms, &mut rng),
             vms: vms.collect(),
             queued: BTreeMap::new(),
+            fail_backs: BTreeMap::new(),
         }
     }
 
@@ -198,11 +204,48 @@ impl World {
         }
     }
 
+    /// Whether a location constraint draws a VM or its group to a host, or a colocation may.
+    fn is_drawn_to(&self, vm: &str, host: &str) -> bool {
+        let Ok(cib) = Cib::parse(&self.options.configuration.xml) else { return false };
+        // A member's ID begins with that of its group.
+        let is_own = |id: &str| id.split('-').next() == vm.split('-').next();
+        let constraints: Vec<Element<'_>> =
+            cib.constraints().into_iter().flat_map(Element::children).collect();
+        constraints.into_iter().any(|one| {
+            ["rsc", "with-rsc"].into_iter().filter_map(|end| one.attribute(end)).any(is_own)
+                && (one.name() == "rsc_colocation" || one.attribute("node") == Some(host))
+        })
+    }
+
+    /// Whether an operation belongs to a VM's one live migration to a host that was fenced at the start, and has returned only
+    /// when the outages began. That return is its cause. Both ends must read the VM's storage.
+    fn follows_fail_back(&mut self, order: &Execute) -> bool {
+        let (now_ms, vm) = (self.now_ms(), &order.resource);
+        if let Some(left) = self.health.fail_backs.get_mut(vm) {
+            let at = left.iter().position(|(host, task)| *host == order.host && *task == order.task);
+            return at.map(|at| left.remove(at)).is_some();
+        }
+        let name = migration_target(order).filter(|_| order.task == OperationName::MigrateTo);
+        let Some(target) = self.hosts.values().find(|one| Some(one.uname.as_str()) == name) else {
+            return false;
+        };
+        let is_late = target.boot > 1 && target.powered_us / 1000 + FAILS_BACK_WITHIN_MS > FIRST_OUTAGE_MS;
+        let reads = |host: HostId| self.health.storage_outage(host, vm, now_ms).is_none();
+        let fails_back =
+            is_late && reads(order.host) && reads(target.id) && self.is_drawn_to(vm, &target.uname);
+        if fails_back {
+            let left = vec![(target.id, OperationName::MigrateFrom), (order.host, OperationName::Stop)];
+            self.health.fail_backs.insert(vm.clone(), left);
+        }
+        fails_back
+    }
+
     fn check_operation(&mut self, profile: Profile, order: &Execute) {
         let (now_ms, vm, host) = (self.now_ms(), &order.resource, order.host);
         if now_ms < FIRST_OUTAGE_MS
             || order.task == OperationName::Monitor
             || !self.health.vms.contains_key(vm)
+            || profile == Profile::Common && self.follows_fail_back(order)
         {
             return;
         }
