@@ -21,7 +21,7 @@ use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
 pub use command::Command;
-pub(crate) use command::{probe_of, probe_order};
+pub(crate) use command::{order_of, probe_of, probe_order};
 use limits::Load;
 pub use limits::{EarlierOperations, Loads};
 pub use pacing::Pacing;

@@ -61,7 +61,12 @@ pub(crate) fn probe_of(action: &Action) -> Option<(HostId, &str)> {
 
 /// The order for a probe that runs outside of any transition.
 pub(crate) fn probe_order(action: &Action, now: Now) -> Option<Execute> {
-    match execute(action, probe_of(action)?.0, String::new(), now) {
+    probe_of(action).and_then(|_| order_of(action, now))
+}
+
+/// The order for an agent's operation that runs outside of any transition. It has no transition key yet.
+pub(crate) fn order_of(action: &Action, now: Now) -> Option<Execute> {
+    match execute(action, host_of(action).ok()?, String::new(), now) {
         Ok(Command::Execute(order)) => Some(*order),
         _ => None,
     }

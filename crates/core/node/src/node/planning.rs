@@ -1,6 +1,7 @@
 //! The coordinator's work: when it plans, what it adds to the scheduler's plan, and how it carries that out.
 
 mod corrections;
+mod dangling;
 pub(super) mod duties;
 pub(super) mod graph;
 mod handovers;

@@ -72,7 +72,7 @@ impl Node {
     }
 
     /// Whether the directives differ from those of the last plan. A running plan is aborted only for a difference that cannot
-    /// wait, because a new plan between the migrations of ordered VMs would restart them. The next plan follows in any case.
+    /// wait, because that delays its actions. The next plan follows in any case.
     fn needs_plan_for_health(&self) -> bool {
         let (planned, present) = (&self.health.planned, &self.health.decision.directives);
         let Some(driver) = self.planner.driver() else { return planned != present };

@@ -95,8 +95,8 @@ pub(super) struct NodeTrials<'a> {
 }
 
 impl Node {
-    /// Returns the migrating VMs that a group or a mandatory order ties to each other. They migrate one after the other, and a new
-    /// plan in between would restart them.
+    /// Returns the migrating VMs that a group or a mandatory order ties to each other. They migrate one after the other, and a trial
+    /// in between would show a restart, and leave the move half done.
     fn chained(&self, migrations: &BTreeMap<String, String>) -> Vec<String> {
         if migrations.len() < 2 {
             return Vec::new();

@@ -190,18 +190,22 @@ impl Node {
 
     /// Orders an action that belongs to no plan, with the host and the parameters of `like`.
     pub(crate) fn order_outside_plan(&mut self, like: Execute, task: &OperationName, expected_rc: i32) {
-        let (number, transition) =
-            (FIRST_STEP_NUMBER + self.planner.next_step_number(), self.planner.transition());
         let mut order = Execute {
             task: task.clone(),
             timeout_ms: u64::from(RecoveryStep::TIMEOUT_SECONDS) * 1000,
             operation_key: format!("{}_{task}_0", like.resource),
-            transition_key: format!("{number}:{transition}:{expected_rc}:{}", self.settings.transition_uuid),
+            transition_key: self.key_outside_plan(expected_rc),
             ordered_at: self.now.epoch_seconds(),
             ..like
         };
         order.meta.insert("timeout".to_owned(), order.timeout_ms.to_string());
         self.multicast(&Message::Execute(Box::new(order)));
+    }
+
+    /// Returns a new transition key for an order that belongs to no plan.
+    pub(super) fn key_outside_plan(&mut self, expected_rc: i32) -> String {
+        let number = FIRST_STEP_NUMBER + self.planner.next_step_number();
+        format!("{number}:{}:{expected_rc}:{}", self.planner.transition(), self.settings.transition_uuid)
     }
 
     /// Whether a paused copy may be resumed. Without quorum, the VM may be running in another partition.

@@ -39,7 +39,7 @@ fn changes_state(task: &OperationName) -> bool {
 }
 
 /// The resource of an action, and the name of its instance.
-fn subject(action: &Action) -> Option<(&str, &str)> {
+pub(super) fn subject(action: &Action) -> Option<(&str, &str)> {
     let resource = match &action.kind {
         ActionKind::Resource { resource, .. } => resource,
         ActionKind::Cluster { resource, .. } => resource.as_ref()?,
@@ -285,7 +285,7 @@ impl Node {
     }
 
     /// Whether the resource of an action runs on the action's node, and has not failed since it was started.
-    fn is_healthy(&self, action: &Action) -> bool {
+    pub(super) fn is_healthy(&self, action: &Action) -> bool {
         self.history_of(action).is_some_and(history::is_healthy)
     }
 

@@ -146,6 +146,9 @@ impl Node {
     /// Makes a plan and starts its driver, if one is due.
     fn step_schedule(&mut self) {
         let Some(operations) = self.plan_is_due() else { return };
+        if self.finish_dangling_migrations(&operations) {
+            return;
+        }
         let Some(cause) = self.planner.take_cause() else { return };
         debug_assert_eq!(
             self.membership.undelivered_commands, 0,

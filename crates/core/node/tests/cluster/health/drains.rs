@@ -105,3 +105,22 @@ fn a_vm_without_a_target_does_not_delay_the_recovery_of_what_it_depends_on() {
     site.world.monitor_finds(1, "address_monitor_10000", 1);
     site.until(10, |site| site.host_of("address") > 1);
 }
+
+#[test]
+fn a_plan_that_is_aborted_between_ordered_migrations_restarts_nothing() {
+    // The drain goes on, or it is called off and `db` migrates back.
+    for name in ["rack", "standby"] {
+        let mut site = Site::with(3, "", r#"<rsc_order id="db-first" first="db" then="web"/>"#);
+        site.world.agents.slow.insert(("db".into(), "migrate_to".into()), 8_000);
+        site.drain_host1();
+        site.change(Edit::NodeAttribute {
+            node: "host1".into(),
+            name: name.into(),
+            value: Some("off".into()),
+        });
+        site.pass(30);
+        let counts = ["migrate_to", "start"].map(|one| site.count(one));
+        assert_eq!(counts, [2, 0], "{}", site.world.story());
+        assert_eq!(["db", "web"].map(|vm| site.host_of(vm) == 1), [name == "standby"; 2]);
+    }
+}
