@@ -168,7 +168,12 @@ impl Dispatcher {
             Fence(start) => self.fence(*start),
             Watchdog { feed, timeout_ms, limit_ms, restart_ms, drained_restart_ms } => {
                 let lifetime = (timeout_ms > 0).then_some(ReportLifetime { restart_ms, drained_restart_ms });
-                self.set_report(WatchdogReport { allow: feed, timeout_ms, limit_ms: Some(limit_ms), lifetime });
+                self.set_report(WatchdogReport {
+                    allow: feed,
+                    timeout_ms,
+                    limit_ms: Some(limit_ms),
+                    lifetime,
+                });
             }
             Lease(order) => {
                 self.lease = Some(order);
@@ -265,7 +270,8 @@ impl Dispatcher {
 
     fn report_interval_ms(&self) -> u64 {
         let lifetime = self.report.and_then(|report| report.lifetime);
-        lifetime.map_or(REPORT_INTERVAL_MS, |one| REPORT_INTERVAL_MS.min(one.restart_ms / REPORTS_PER_LIFETIME))
+        lifetime
+            .map_or(REPORT_INTERVAL_MS, |one| REPORT_INTERVAL_MS.min(one.restart_ms / REPORTS_PER_LIFETIME))
     }
 
     /// Sends the order for the lease, if it has changed. It includes the fencings that wait for the lease.

@@ -4,6 +4,9 @@
 //! watchdog is therefore fed only while the daemon's last report allows it and is no older than `daemon-restart-timeout`. All
 //! times are the host's uptime in milliseconds, so that they stay valid for the next executor.
 //!
+//! A drained host's daemon gets longer, but only once it has ended. One that hangs could wake up after the takeover, and run a start
+//! that was waiting in its queue.
+//!
 //! A lease on a shared disk bounds all of that, including the opening of the device, which feeds it too. If only the lease needs
 //! the watchdog, the daemon has no say: the other hosts ask for a reset when they need one.
 
@@ -36,6 +39,15 @@ impl TimeoutSpec {
     pub const IDLE: Self = Self { timeout_ms: IDLE_TIMEOUT_MS, limit_ms: u64::MAX };
 }
 
+/// How long a report allows feeding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportLifetime {
+    /// The cluster's `daemon-restart-timeout`. It replaces the executor's own.
+    pub restart_ms: u64,
+    /// The time that applies instead once the daemon has ended, if the host is drained.
+    pub drained_restart_ms: Option<u64>,
+}
+
 /// A watchdog's plan, and the daemon's permission to feed it.
 #[derive(Debug)]
 pub struct WatchdogFeeder {
@@ -43,6 +55,11 @@ pub struct WatchdogFeeder {
     /// The time until which the daemon's last report allows feeding.
     pub allowed_until_ms: Option<u64>,
     daemon_restart_timeout_ms: u64,
+    lifetime: Option<ReportLifetime>,
+    /// The time until which the last report of a drained host allows feeding after the daemon's end.
+    drained_until_ms: Option<u64>,
+    /// That time, once it applies. The next executor does not inherit it, because it may have missed a later report.
+    extended_until_ms: Option<u64>,
     /// The timeout that the daemon has asked this executor for.
     reported: Option<TimeoutSpec>,
     /// The timeout that the lease needs.
@@ -58,18 +75,61 @@ impl WatchdogFeeder {
     ) -> Self {
         let plan =
             left.map_or_else(WatchdogPlan::default, |(spec, idle)| WatchdogPlan::left_running(spec, idle));
-        Self { plan, allowed_until_ms, daemon_restart_timeout_ms, reported: None, for_lease: None }
+        Self {
+            plan,
+            allowed_until_ms,
+            daemon_restart_timeout_ms,
+            lifetime: None,
+            drained_until_ms: None,
+            extended_until_ms: None,
+            reported: None,
+            for_lease: None,
+        }
+    }
+
+    /// Sets the lifetime of a report. Call this before [`Self::reported`].
+    pub fn set_lifetime(&mut self, lifetime: Option<ReportLifetime>) {
+        self.lifetime = lifetime;
     }
 
     /// Applies the fields of a [`crate::wire::Request::Report`].
     pub fn reported(&mut self, allow: bool, timeout_ms: Option<u64>, limit_ms: Option<u64>, now_ms: u64) {
-        self.allowed_until_ms = allow.then(|| now_ms.saturating_add(self.daemon_restart_timeout_ms));
+        let until = |lifetime_ms: u64| allow.then_some(now_ms.saturating_add(lifetime_ms));
+        let mut restart_ms = self.restart_ms();
+        // A device that is too slow for the others' wait must not be fed any longer than this host's own setting allows.
+        if self.plan.timeout_ms().zip(limit_ms).is_some_and(|(device_ms, most_ms)| device_ms > most_ms) {
+            restart_ms = restart_ms.min(self.daemon_restart_timeout_ms);
+        }
+        self.allowed_until_ms = until(restart_ms);
+        self.drained_until_ms =
+            self.lifetime.and_then(|lifetime| lifetime.drained_restart_ms).and_then(until);
+        self.extended_until_ms = None;
         self.reported = match timeout_ms {
             None => self.reported,
             Some(0) => Some(TimeoutSpec::NONE),
             Some(timeout_ms) => Some(TimeoutSpec { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) }),
         };
         self.want();
+    }
+
+    fn restart_ms(&self) -> u64 {
+        self.lifetime.map_or(self.daemon_restart_timeout_ms, |lifetime| lifetime.restart_ms)
+    }
+
+    /// Notes that the daemon has closed its connection.
+    pub fn daemon_ended(&mut self) {
+        self.extended_until_ms = self.drained_until_ms;
+    }
+
+    /// Notes that a daemon has connected. It may hang before its first report, so it gets only the usual time.
+    pub fn daemon_started(&mut self, now_ms: u64) {
+        let latest_ms = now_ms.saturating_add(self.restart_ms());
+        self.extended_until_ms = self.extended_until_ms.map(|until_ms| until_ms.min(latest_ms));
+    }
+
+    /// The time until which the watchdog may be fed without another report.
+    pub fn fed_until_ms(&self) -> Option<u64> {
+        self.allowed_until_ms.max(self.extended_until_ms)
     }
 
     /// Passes the watchdog's state to the lease, and takes the lease's needs. Call this after each input of either.
@@ -103,7 +163,7 @@ impl WatchdogFeeder {
         if !lease.may_feed(None, now_ms) {
             return None;
         }
-        let is_allowed = self.allowed_until_ms.is_some_and(|until_ms| now_ms <= until_ms);
+        let is_allowed = self.fed_until_ms().is_some_and(|until_ms| now_ms <= until_ms);
         let may_change = match self.plan.change() {
             Some(WatchdogCommand::Arm(spec)) => lease.may_feed(Some(spec.timeout_ms), now_ms),
             Some(WatchdogCommand::Disarm) => lease.watchdog().is_none(),
@@ -115,7 +175,7 @@ impl WatchdogFeeder {
     /// The reason why nothing may start on this host, if any.
     pub fn refusal(&self, lease: &Lease) -> Option<StartRefusal> {
         let is_counted_on = self.reported.is_some_and(|spec| spec.timeout_ms > 0);
-        let of_watchdog = self.plan.refusal(self.daemon_restart_timeout_ms).filter(|_| is_counted_on);
+        let of_watchdog = self.plan.refusal(self.restart_ms()).filter(|_| is_counted_on);
         of_watchdog.or_else(|| {
             lease
                 .refusal()

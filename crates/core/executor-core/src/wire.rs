@@ -378,7 +378,10 @@ mod tests {
                 allow_watchdog: true,
                 watchdog_timeout_ms: Some(5000),
                 watchdog_limit_ms: Some(7000),
-                lifetime: Some(crate::watchdog::ReportLifetime { restart_ms: 9, drained_restart_ms: Some(99) }),
+                lifetime: Some(crate::watchdog::ReportLifetime {
+                    restart_ms: 9,
+                    drained_restart_ms: Some(99),
+                }),
                 knows_lease: true,
                 lease: Some(Box::default()),
             },

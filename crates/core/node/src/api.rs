@@ -253,6 +253,10 @@ pub enum Output {
         timeout_ms: u64,
         /// The longest device timeout that still resets this host before the others treat it as reset, in milliseconds.
         limit_ms: u64,
+        /// How long the watchdog is fed without another report, in milliseconds.
+        restart_ms: u64,
+        /// The longer time for a drained host whose daemon has ended.
+        drained_restart_ms: Option<u64>,
     },
     /// The order for the executor's lease on a shared disk. It replaces the previous one.
     Lease(Box<hafen_api::lease::Order>),

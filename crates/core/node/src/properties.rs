@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_api::ProofLevel;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
+use hafen_protocol::handover;
 use hafen_scheduler::bundles::{self, BundleReplica, ContainerContents};
 use hafen_scheduler::joined::{self, Connection};
 
@@ -25,6 +26,8 @@ pub(crate) struct Properties {
     pub lease: Option<hafen_api::lease::Settings>,
     /// `daemon-restart-timeout`, if it is configured.
     pub daemon_restart_timeout_ms: Option<u64>,
+    /// Whether a resource migrates with an agent that does not leave it paused on the target.
+    pub arrivals_run_at_once: bool,
     /// `stonith-enabled`.
     pub fencing_enabled: bool,
     /// `startup-fencing`.
@@ -60,6 +63,8 @@ pub(crate) struct Remote {
 }
 
 const RETRY_PAUSE_MINIMUM_MS: u64 = 1_000;
+/// The shortest time for which a report lets the watchdog be fed. With less, a healthy daemon could not keep up.
+const WATCHDOG_RESTART_MINIMUM_MS: u64 = 1_000;
 
 /// The managed resources outside of clones that have a `retry-pause` and are meant to run. An `on-fail` that keeps them down wins.
 fn retry_pauses_ms(cib: &Cib) -> BTreeMap<String, u64> {
@@ -100,6 +105,10 @@ impl Properties {
             lease: hafen_api::lease_settings(cib),
             daemon_restart_timeout_ms: restart_timeout
                 .map(|_| cib.property_duration_ms("daemon-restart-timeout")),
+            arrivals_run_at_once: cib.primitives().any(|one| {
+                !handover::is_kept_by(Some(one.provider()), one.agent_type())
+                    && one.meta_boolean("allow-migrate")
+            }),
             fencing_enabled: cib.property_boolean("stonith-enabled"),
             startup_fencing: cib.property_boolean("startup-fencing"),
             startup_probes: cib.property_boolean("enable-startup-probes"),
@@ -210,9 +219,34 @@ pub(crate) fn watchdog_limit_ms(properties: &Properties, daemon_restart_timeout_
     left_ms.max(properties.watchdog_device_timeout_ms).min(latest_ms)
 }
 
+/// Returns how long a host's watchdog is fed without a report, in milliseconds: the property `daemon-restart-timeout`, or else the
+/// daemon's setting. A property that does not fit into `stonith-watchdog-timeout` can only shorten the time.
+pub(crate) fn watchdog_restart_ms(properties: &Properties, setting_ms: u64) -> u64 {
+    let wanted_ms = properties.daemon_restart_timeout_ms.unwrap_or(setting_ms);
+    let reset_ms = wanted_ms.saturating_add(properties.watchdog_device_timeout_ms);
+    let is_late =
+        u64::try_from(properties.watchdog_timeout_ms).is_ok_and(|assumed_ms| reset_ms >= assumed_ms);
+    let restart_ms = if is_late { wanted_ms.min(setting_ms) } else { wanted_ms };
+    restart_ms.max(WATCHDOG_RESTART_MINIMUM_MS)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_watchdog_is_fed_for_the_restart_timeout_if_the_others_wait_that_long() {
+        let fed_ms = |restart: &str, wait: &str| {
+            let xml =
+                "<cib><configuration><crm_config/><nodes/><resources/><constraints/></configuration></cib>";
+            let mut cib = Cib::parse(xml).expect("a CIB");
+            cib.set_property("daemon-restart-timeout", restart);
+            cib.set_property("stonith-watchdog-timeout", wait);
+            watchdog_restart_ms(&Properties::of(&cib), 20_000)
+        };
+        assert_eq!([fed_ms("3s", "10s"), fed_ms("60s", "90s")], [3_000, 60_000]);
+        assert_eq!([fed_ms("60s", "65s"), fed_ms("0s", "10s")], [20_000, 1_000]);
+    }
 
     #[test]
     fn a_watchdog_device_has_to_reset_before_the_others_take_the_host_for_reset() {

@@ -17,8 +17,8 @@ use tracing::Level;
 
 use crate::lease::LeaseIo;
 use crate::watchdog::{
-    Keeper, Memory, Note, NoteWriter, Reset, ResetCause, SavedWatchdog, StartRefusal, TimeoutSpec,
-    WatchdogCommand, WatchdogConfig, WatchdogFeeder, WatchdogOutcome, WatchdogState,
+    Keeper, Memory, Note, NoteWriter, ReportLifetime, Reset, ResetCause, SavedWatchdog, StartRefusal,
+    TimeoutSpec, WatchdogCommand, WatchdogConfig, WatchdogFeeder, WatchdogOutcome, WatchdogState,
 };
 use crate::{ExecutorConfig, HostSettings};
 
@@ -137,14 +137,24 @@ impl Guard {
         allow: bool,
         timeout_ms: Option<u64>,
         limit_ms: Option<u64>,
+        lifetime: Option<ReportLifetime>,
         order: Option<Order>,
     ) {
         self.wanted_ms = timeout_ms.or(self.wanted_ms);
+        self.feeding.set_lifetime(lifetime);
         self.feeding.reported(allow, timeout_ms, limit_ms, uptime_ms());
         if let Some(order) = order {
             self.lease.order(order, uptime_ms());
         }
         self.tend();
+    }
+
+    pub(crate) fn daemon_started(&mut self) {
+        self.feeding.daemon_started(uptime_ms());
+    }
+
+    pub(crate) fn daemon_ended(&mut self) {
+        self.feeding.daemon_ended();
     }
 
     /// Has the lease repeat its report, for a new daemon.
@@ -343,7 +353,7 @@ impl Guard {
 
     /// The reason why the watchdog is not fed, if it is not.
     fn reset_cause(&self) -> Option<ResetCause> {
-        match (self.lease.reset_cause(uptime_ms()), self.feeding.allowed_until_ms) {
+        match (self.lease.reset_cause(uptime_ms()), self.feeding.fed_until_ms()) {
             (Some(hafen_lease::ResetCause::NotRenewed), _) => Some(ResetCause::LeaseExpired),
             (Some(hafen_lease::ResetCause::RequestedBy(_)), _) => Some(ResetCause::StopRequested),
             (None, None) => Some(ResetCause::DaemonRefused),

@@ -17,7 +17,8 @@ mod reset;
 mod socket;
 
 pub use hafen_executor_core::watchdog::{
-    IDLE_TIMEOUT_MS, StartRefusal, TimeoutSpec, WatchdogCommand, WatchdogFeeder, WatchdogOutcome,
+    IDLE_TIMEOUT_MS, ReportLifetime, StartRefusal, TimeoutSpec, WatchdogCommand, WatchdogFeeder,
+    WatchdogOutcome,
 };
 pub(crate) use keeper::Keeper;
 pub(crate) use memory::{Memory, SavedWatchdog};

@@ -148,3 +148,53 @@ fn executors_that_keep_crashing_do_not_reopen_the_watchdog_beyond_the_lease() {
     }
     assert!((28_000..=30_000).contains(&executor.last_command_ms()), "{:?}", executor.commands);
 }
+
+/// Returns the second of the last feed. The daemon reports at 0 s, and `then` is called with each later second.
+fn last_feed(lifetime: ReportLifetime, device_ms: u64, then: impl Fn(&mut WatchdogFeeder, u64)) -> u64 {
+    let (mut feeder, lease) = (WatchdogFeeder::new(20_000, None, None), Lease::new(None, 0));
+    let arm = WatchdogCommand::Arm(TimeoutSpec { timeout_ms: 5_000, limit_ms: 9_000 });
+    feeder.plan.done(arm, Ok(WatchdogOutcome::Armed(Some(device_ms))), 0);
+    feeder.set_lifetime(Some(lifetime));
+    feeder.reported(true, Some(5_000), Some(9_000), 0);
+    let mut last = 0;
+    for second in 1..300 {
+        then(&mut feeder, second);
+        if feeder.next(&lease, second * 1_000) == Some(WatchdogCommand::Feed) {
+            last = second;
+        }
+    }
+    last
+}
+
+#[test]
+fn a_report_lasts_for_the_clusters_restart_timeout() {
+    let last = |restart_ms: u64, device_ms: u64| {
+        last_feed(ReportLifetime { restart_ms, drained_restart_ms: None }, device_ms, |feeder, _| {
+            feeder.daemon_ended()
+        })
+    };
+    assert_eq!([last(3_000, 5_000), last(60_000, 5_000)], [3, 60]);
+    assert_eq!([last(3_000, 40_000), last(60_000, 40_000)], [3, 20], "the device is too slow");
+}
+
+#[test]
+fn a_drained_host_is_fed_longer_only_while_its_daemon_is_gone() {
+    let drained = ReportLifetime { restart_ms: 20_000, drained_restart_ms: Some(120_000) };
+    let last = |at_50_s: fn(&mut WatchdogFeeder)| {
+        last_feed(drained, 5_000, |feeder, second| match second {
+            2 => feeder.daemon_ended(),
+            50 => at_50_s(feeder),
+            _ => {}
+        })
+    };
+    assert_eq!(last(|_| {}), 120);
+    assert_eq!(last_feed(drained, 5_000, |_, _| {}), 20, "the daemon hangs");
+    assert_eq!(last(|feeder| feeder.daemon_started(50_000)), 70, "the next daemon hangs");
+    assert_eq!(last(|feeder| feeder.reported(false, None, None, 50_000)), 49, "the host is fenced");
+    let is_online_again = |feeder: &mut WatchdogFeeder| {
+        feeder.set_lifetime(None);
+        feeder.reported(true, None, None, 50_000);
+        feeder.daemon_ended();
+    };
+    assert_eq!(last(is_online_again), 70);
+}

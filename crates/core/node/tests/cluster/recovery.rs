@@ -301,6 +301,22 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
 }
 
 #[test]
+fn the_watchdog_of_a_drained_host_outlasts_an_upgrade_unless_a_vm_could_arrive_running() {
+    for (migrates, fed_ms) in [(false, Some(120_000)), (true, None)] {
+        let live = format!(r#"name="allow-migrate" value="{migrates}""#);
+        let mut world = started(&configuration("").replace(r#"name="allow-migrate" value="true""#, &live));
+        world.ask(1, property("stonith-watchdog-timeout", "60s"));
+        for (standby, expected_ms) in [("on", fed_ms), ("off", None)] {
+            let (node, name, value) = ("host3".into(), "standby".into(), Some(standby.into()));
+            change(&mut world, Edit::NodeAttribute { node, name, value });
+            world.pass(10_000);
+            let all_ms = [2, 3].map(|host| world.node(host).drained_feeding_ms());
+            assert_eq!(all_ms, [None, expected_ms], "{}", world.story());
+        }
+    }
+}
+
+#[test]
 fn a_daemons_restart_stops_nothing_that_is_ordered_after_its_resources() {
     for prefers in [2, 1] {
         let mut world = cluster(r#"<rsc_order id="order" first="b" then="c"/>"#);

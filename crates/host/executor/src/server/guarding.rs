@@ -12,7 +12,7 @@ use crate::engine::Input;
 use crate::frame::encode;
 use crate::guard::Guard;
 use crate::surroundings::is_shutting_down;
-use crate::watchdog::TimeoutSpec;
+use crate::watchdog::{ReportLifetime, TimeoutSpec};
 use crate::wire::ExecutorEvent;
 
 /// How long an executor that is to exit waits for the lease's last write.
@@ -67,9 +67,10 @@ impl Shell {
         allow: bool,
         timeout_ms: Option<u64>,
         limit_ms: Option<u64>,
+        lifetime: Option<ReportLifetime>,
         order: Option<Order>,
     ) {
-        self.guard.change(|guard| guard.reported(allow, timeout_ms, limit_ms, order));
+        self.guard.change(|guard| guard.reported(allow, timeout_ms, limit_ms, lifetime, order));
         self.take_guard_news();
         if limit_ms.is_some() && !self.hears_of_starts {
             self.hears_of_starts = true;

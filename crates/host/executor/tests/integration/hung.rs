@@ -28,6 +28,7 @@ async fn daemon_process() {
         allow_watchdog: false,
         watchdog_timeout_ms: Some(0),
         watchdog_limit_ms: None,
+        lifetime: None,
         knows_lease: false,
         lease: None,
     };

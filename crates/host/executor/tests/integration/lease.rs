@@ -57,6 +57,7 @@ impl Leased {
             allow_watchdog: true,
             watchdog_timeout_ms: Some(0),
             watchdog_limit_ms: None,
+            lifetime: None,
             knows_lease: true,
             lease: Some(Box::new(self.order.clone())),
         }

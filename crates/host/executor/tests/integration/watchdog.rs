@@ -105,6 +105,7 @@ fn report(allow_watchdog: bool, timeout_ms: Option<u64>) -> ExecutorRequest {
         allow_watchdog,
         watchdog_timeout_ms: timeout_ms,
         watchdog_limit_ms: None,
+        lifetime: None,
         knows_lease: false,
         lease: None,
     }
@@ -197,6 +198,7 @@ async fn one_that_resets_too_late_is_fed_and_nothing_starts_until_the_others_wai
         allow_watchdog: true,
         watchdog_timeout_ms: Some(5_000),
         watchdog_limit_ms: Some(limit_ms),
+        lifetime: None,
         knows_lease: false,
         lease: None,
     };

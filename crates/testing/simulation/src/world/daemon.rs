@@ -92,6 +92,7 @@ impl World {
         self.disk_interrupted(id);
         if let Some(host) = self.hosts.get_mut(&id) {
             host.daemon = None;
+            host.executor.feeding.daemon_ended();
         }
         let now_us = self.now_us;
         self.clients.daemon_gone(member, now_us);

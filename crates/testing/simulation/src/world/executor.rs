@@ -24,6 +24,7 @@ impl World {
 
     /// Connects a daemon to its executor. A hung daemon connects when it continues.
     pub(super) fn connect(&mut self, id: HostId, incarnation: Incarnation) {
+        let now_ms = self.now_of(id).monotonic_ms;
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.executor.alive) else { return };
         let recovered = host.executor.recovered;
         let Some(daemon) =
@@ -33,6 +34,7 @@ impl World {
         };
         daemon.session = Some((self.agenda_counter, Session::new(self.agenda_counter, recovered)));
         host.executor.has_report = false;
+        host.executor.feeding.daemon_started(now_ms);
         self.note(Some(id), "connects to its executor");
         self.executor_takes(id, Input::Connected);
         self.executor_takes(id, Input::Request(ExecutorRequest::List));
@@ -44,7 +46,12 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         match request {
             ExecutorRequest::Report {
-                allow_watchdog, watchdog_timeout_ms, watchdog_limit_ms, lease, ..
+                allow_watchdog,
+                watchdog_timeout_ms,
+                watchdog_limit_ms,
+                lifetime,
+                lease,
+                ..
             } => {
                 if !std::mem::replace(&mut host.executor.has_report, true) {
                     host.executor.lease.daemon_connected(now_ms);
@@ -52,6 +59,7 @@ impl World {
                 if let Some(order) = lease {
                     host.executor.lease.order(*order, now_ms);
                 }
+                host.executor.feeding.set_lifetime(lifetime);
                 host.executor.feeding.reported(
                     allow_watchdog,
                     watchdog_timeout_ms,

@@ -15,7 +15,7 @@ use crate::events;
 use crate::history;
 use crate::membership::Phase;
 use crate::node::Node;
-use crate::properties::watchdog_limit_ms;
+use crate::properties::{watchdog_limit_ms, watchdog_restart_ms};
 use crate::replica::site_of;
 
 impl Node {
@@ -158,7 +158,26 @@ impl Node {
         let permits = timeout_ms == 0 && matches!(policy, Some("ignore" | "freeze"));
         let may_feed = self.quorate() || permits || self.runs_nothing();
         let limit_ms = watchdog_limit_ms(properties, self.daemon_restart_timeout_ms());
-        self.outputs.extend(self.local.report_watchdog(may_feed, timeout_ms, limit_ms));
+        let restart_ms = watchdog_restart_ms(properties, self.settings.daemon_restart_timeout_ms);
+        let drained_ms = self.drained_feeding_ms();
+        self.outputs
+            .extend(self.local.report_watchdog(may_feed, timeout_ms, limit_ms, restart_ms, drained_ms));
+    }
+
+    /// Returns how long the watchdog is fed after this daemon's end, if that is longer because the host is drained.
+    ///
+    /// The host may go online, and its daemon end just before the executor learns of that. Nothing starts here then, since a
+    /// start follows the report on the same connection. But a migration needs no executor, so it must leave its VM paused.
+    #[must_use]
+    pub fn drained_feeding_ms(&self) -> Option<u64> {
+        let properties = self.replica.properties();
+        if properties.watchdog_device_timeout_ms == 0
+            || properties.arrivals_run_at_once
+            || !self.local.knows_its_host()
+        {
+            return None;
+        }
+        self.drained_restart_ms(self.replica.hosts.get(&self.me().host)?)
     }
 
     /// Updates the watchdog report, sends pending messages, and writes the checkpoint if it has changed.
@@ -171,7 +190,10 @@ impl Node {
                 }
                 self.local.sent(message);
             }
-            if self.local.must_announce_leaving() && self.multicast(&Message::Leaving) {
+            if self.local.must_announce_leaving()
+                && !self.must_renew_leases()
+                && self.multicast(&Message::Leaving)
+            {
                 self.local.sent(Message::Leaving);
             }
         }

@@ -368,8 +368,11 @@ impl Local {
         may_feed: bool,
         timeout_ms: u64,
         limit_ms: u64,
+        restart_ms: u64,
+        drained_restart_ms: Option<u64>,
     ) -> Option<Output> {
-        let report = Output::Watchdog { feed: may_feed && !self.self_fencing, timeout_ms, limit_ms };
+        let feed = may_feed && !self.self_fencing;
+        let report = Output::Watchdog { feed, timeout_ms, limit_ms, restart_ms, drained_restart_ms };
         (self.watchdog.as_ref() != Some(&report)).then(|| self.watchdog.insert(report).clone())
     }
 

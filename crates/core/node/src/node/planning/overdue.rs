@@ -63,7 +63,7 @@ impl Node {
                 Some((JOINING_MAXIMUM_MS, "a VM may have migrated to it, and its daemon did not come"))
             }
             HostState::DaemonLost => {
-                let minimum_ms = if self.is_drained(record) { DRAINED_RESTART_MS } else { 0 };
+                let minimum_ms = self.drained_restart_ms(record).unwrap_or(0);
                 Some((self.daemon_restart_timeout_ms().max(minimum_ms), "its daemon did not come back"))
             }
             HostState::Joining => Some((JOINING_MAXIMUM_MS, "it did not catch up with the coordinator")),
@@ -71,11 +71,12 @@ impl Node {
         }
     }
 
-    /// Whether a host is in standby, and known to run nothing.
-    fn is_drained(&self, record: &HostRecord) -> bool {
-        !record.outdated
+    /// Returns the least time for the restart of a host's daemon, if that host is in standby and known to run nothing.
+    pub(crate) fn drained_restart_ms(&self, record: &HostRecord) -> Option<u64> {
+        let is_drained = !record.outdated
             && !record.status.claims.may_run_something()
-            && self.replica.cib().configured_node(&record.uname).is_some_and(|node| node.is_standby())
+            && self.replica.cib().configured_node(&record.uname).is_some_and(|node| node.is_standby());
+        is_drained.then_some(DRAINED_RESTART_MS)
     }
 
     /// Returns a host that may run anything and whose daemon is silent. Nothing is planned until that daemon reports or times
