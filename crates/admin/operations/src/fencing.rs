@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hafen_api::{FenceCheck, FenceRecord, Reply, Request};
 
+use crate::self_fencing::second_reset_warning;
 use crate::{Cluster, Failure};
 
 /// Timeout for the record of a manual confirmation to appear.
@@ -43,8 +44,26 @@ pub enum DrillResult {
 }
 
 impl Cluster {
-    /// Fences a host and waits for the result. Returns `None` if that takes longer than `limit`.
+    /// Fences a host and waits for the result. Returns `None` if that takes longer than `limit`. Refuses if a second host would
+    /// lose its lease.
     pub fn fence(&mut self, host: &str, how: Fence, limit: Duration) -> Result<Option<FenceRecord>, Failure> {
+        if how != Fence::On
+            && let Some(warning) = second_reset_warning(&self.running()?.status()?, host)
+        {
+            return Err(Failure::Machine(format!(
+                "{warning}. Repair the storage first, or accept that with `hafen fence now {host}`"
+            )));
+        }
+        self.fence_despite_warning(host, how, limit)
+    }
+
+    /// Like [`Self::fence`], for a user who has confirmed the [`second_reset_warning`].
+    pub fn fence_despite_warning(
+        &mut self,
+        host: &str,
+        how: Fence,
+        limit: Duration,
+    ) -> Result<Option<FenceRecord>, Failure> {
         let action = how.as_str().to_owned();
         let request = Request::Fence { host: host.to_owned(), action, origin: self.origin().to_owned() };
         self.ask_for_fencing(host, request, limit)

@@ -177,7 +177,8 @@ fn now(
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
-    if let Some(warning) = second_reset_warning(&status, host) {
+    let warning = second_reset_warning(&status, host);
+    if let Some(warning) = &warning {
         eprint!("{}", wrapped("", &format!("Warning: {warning}. Its VMs would crash too.")));
     }
     let fate = if off { "switched off" } else { "switched off and on again" };
@@ -186,7 +187,10 @@ fn now(
     confirm(confirmation, host, &question, host)?;
     let how = if off { Fence::Off } else { Fence::Reboot };
     let mut cluster = cluster_of(client, &format!("fence now {host}"));
-    let record = cluster.fence(host, how, FENCING_TIMEOUT)?;
+    let record = match warning {
+        Some(_) => cluster.fence_despite_warning(host, how, FENCING_TIMEOUT)?,
+        None => cluster.fence(host, how, FENCING_TIMEOUT)?,
+    };
     tell_end(&mut cluster, host, record)
 }
 

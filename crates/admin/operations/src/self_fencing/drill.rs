@@ -55,9 +55,18 @@ fn renewed(lease: &LeaseStatus, host: Option<&HostLease>, all_are_up: bool) -> R
     Err(format!("{fault}; see `hafen status`"))
 }
 
-/// Returns a warning if another host renews its lease only through its peers. Fencing `host` could reset that one too.
+/// Returns a warning if fencing `host` would reset another host too: that one renews its lease only through its peers, and no
+/// majority of them would be left. A host that is lost or off has nothing left to take away.
 #[must_use]
 pub fn second_reset_warning(status: &StatusReport, host: &str) -> Option<String> {
+    let target = status.hosts.iter().find(|one| one.name == host)?;
+    let is_up = !matches!(target.state, NodeState::Unclean | NodeState::Offline);
+    let left = status.hosts.iter().filter(|one| one.name != host && one.is_member()).count();
+    dependence_warning(status, host).filter(|_| is_up && left * 2 <= status.hosts.len())
+}
+
+/// Returns a warning if a host other than `host` renews its lease only through its peers.
+fn dependence_warning(status: &StatusReport, host: &str) -> Option<String> {
     let lacks_disk = |name: &str| {
         let own = status.lease.as_ref().and_then(|lease| lease.hosts.get(name)?.as_ref());
         own.is_some_and(HostLease::depends_on_peers)
@@ -72,7 +81,7 @@ pub fn second_reset_warning(status: &StatusReport, host: &str) -> Option<String>
 
 /// Refuses a real drill of `host` that could reset another host too.
 pub(crate) fn refuse_second_reset(status: &StatusReport, host: &str) -> Result<(), Failure> {
-    match second_reset_warning(status, host) {
+    match dependence_warning(status, host) {
         Some(warning) => Err(refusal(format!("{warning}. Repair the storage first"))),
         None => Ok(()),
     }
@@ -225,6 +234,34 @@ mod tests {
             must_be_empty(&status, "h2").is_ok()
         };
         assert_eq!(["", "h2", "h1"].map(is_allowed), [true, true, false]);
+    }
+
+    #[test]
+    fn a_fencing_resets_a_host_without_the_disk_if_no_majority_is_left() {
+        let warns = |states: &[NodeState], target: &str| {
+            let host = |(index, state): (usize, &NodeState)| HostReport {
+                name: format!("h{}", index + 1),
+                state: state.clone(),
+                ..HostReport::default()
+            };
+            let stalled =
+                HostLease { state: LeaseState::Held, disk: DiskState::Stalled, ..HostLease::default() };
+            let status = StatusReport {
+                hosts: states.iter().enumerate().map(host).collect(),
+                lease: Some(LeaseStatus {
+                    hosts: [("h1".to_owned(), Some(stalled))].into(),
+                    ..LeaseStatus::default()
+                }),
+                ..StatusReport::default()
+            };
+            second_reset_warning(&status, target).is_some()
+        };
+        assert!(warns(&[NodeState::Online, NodeState::Online], "h2"));
+        assert!(warns(&[NodeState::Online, NodeState::DaemonLost], "h2"), "its executor still answers");
+        assert!(warns(&[NodeState::Online, NodeState::Online, NodeState::Offline], "h2"));
+        assert!(!warns(&[NodeState::Online, NodeState::Online, NodeState::Online], "h2"));
+        assert!(!warns(&[NodeState::Online, NodeState::Unclean], "h2"));
+        assert!(!warns(&[NodeState::Online, NodeState::Online], "remote1"));
     }
 
     #[test]
