@@ -13,6 +13,7 @@ use hafen_client::{Client, ClientError};
 use crate::capacity::admit;
 use crate::consent::{AlwaysConsent, Consent, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
+use crate::self_fencing::refuse_short_lease;
 use crate::validity::{count, fault, stays_valid};
 use crate::{ChangeError, Failure, ResourceLookup};
 
@@ -302,10 +303,8 @@ impl Cluster {
                 Ok(())
             });
         };
-        let may_need_capacity = |edit: &Edit| {
-            !matches!(edit, Edit::Property { .. } | Edit::NodeAttribute { .. } | Edit::Delete { .. })
-        };
-        if self.consent.is_asked() || !self.consent.may_fence() || edits.iter().any(may_need_capacity) {
+        let may_be_refused = |edit: &Edit| !matches!(edit, Edit::NodeAttribute { .. } | Edit::Delete { .. });
+        if self.consent.is_asked() || !self.consent.may_fence() || edits.iter().any(may_be_refused) {
             let before = client.cib(false).ok().and_then(|xml| Cib::parse(&xml).ok());
             // If the edits do not apply, the daemon refuses them with the reason.
             let after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
@@ -345,6 +344,7 @@ fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) 
             return Err(Failure::WouldFence(fencing));
         }
     }
+    refuse_short_lease(client, before, after)?;
     admit(client, before, after)
 }
 

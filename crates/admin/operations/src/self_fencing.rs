@@ -5,6 +5,7 @@ mod drill;
 mod facts;
 mod lease;
 mod outages;
+mod timings;
 mod watchdog;
 
 use std::thread;
@@ -23,6 +24,7 @@ pub use drill::second_reset_warning;
 pub use facts::LeaseFacts;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
 pub use outages::{Outage, OutageKind, RingFacts, outages};
+pub(crate) use timings::refuse_short_lease;
 pub use watchdog::{
     ChosenWatchdog, InspectWatchdogs, LoadWatchdogDriver, SuspendFeeding, UseWatchdog, Watchdog,
     WatchdogOptions, WatchdogSetup, WatchdogSurvey,

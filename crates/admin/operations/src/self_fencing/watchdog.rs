@@ -5,12 +5,10 @@
 
 use std::time::Duration;
 
-use hafen_api::lease_timings;
 use hafen_cib::Cib;
 use hafen_cib::checks::watchdog_resets_after_ms;
 use serde::{Deserialize, Serialize};
 
-use super::disk::{Surveys, slow_failover};
 use super::{hosts_of, refusal, without_device};
 use crate::{Cluster, Failure, GetDetectionTimes, names};
 
@@ -186,19 +184,6 @@ fn must_have_majority(cib: &Cib) -> Result<(), Failure> {
     ))
 }
 
-/// Refuses a `watchdog-timeout` that leaves the lease on `path` too little time for a path failover of multipath.
-fn must_outlast_failover(
-    cib: &Cib,
-    options: &WatchdogOptions,
-    path: &str,
-    surveys: &Surveys,
-) -> Result<(), Failure> {
-    let mut changed = cib.clone();
-    set_device_timeout(&mut changed, options);
-    slow_failover(path, surveys, lease_timings(&changed))
-        .map_or(Ok(()), |(what, fix)| Err(refusal(format!("{what}. {fix}"))))
-}
-
 impl Cluster {
     /// Chooses a watchdog on each host. Only the loading of a driver changes anything.
     pub(super) fn choose_watchdogs(
@@ -244,10 +229,6 @@ impl Cluster {
     pub fn add_watchdog(&mut self, options: &WatchdogOptions) -> Result<WatchdogSetup, Failure> {
         let before = self.cib(false)?;
         must_have_majority(&before)?;
-        if let Some(path) = before.lease_disk().filter(|_| options.timeout_ms.is_some()) {
-            let hosts = self.all_hosts()?;
-            must_outlast_failover(&before, options, path, &self.survey_disk(&hosts, path, false)?)?;
-        }
         let mut watchdogs = self.choose_watchdogs(options)?;
         self.try_watchdogs(
             &mut watchdogs,

@@ -91,16 +91,3 @@ fn two_hosts_need_other_fencing() {
     assert!(must_have_majority(&cib(2, &card.replace("fence_x", "fence_watchdog"))).is_err());
     assert!(must_have_majority(&cib(2, card)).is_ok() && must_have_majority(&cib(3, "")).is_ok());
 }
-
-#[test]
-fn a_longer_timeout_must_leave_the_lease_time_for_a_path_failover() {
-    let mut cib = cib(3, "");
-    cib.set_property("lease-timeout", "60s");
-    let survey = crate::self_fencing::DiskSurvey { failover_ms: Some(45_000), ..Default::default() };
-    let surveys = [("h1".to_owned(), survey)];
-    let is_allowed = |timeout_ms| {
-        let options = WatchdogOptions { timeout_ms: Some(timeout_ms), ..WatchdogOptions::default() };
-        must_outlast_failover(&cib, &options, "/dev/mapper/lease", &surveys).is_ok()
-    };
-    assert_eq!([5_000, 20_000].map(is_allowed), [true, false]);
-}
