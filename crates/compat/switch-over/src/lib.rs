@@ -66,7 +66,9 @@ pub fn check(host: &Host, agents: AgentCheck) -> Result<Cib, HostError> {
     }
     let cib = pacemaker::cib(host)?;
     let conf = host.corosync_conf()?;
-    let found = [obstacles(&cib, &conf), sbd::obstacles_here(host, &cib), agents(&taken_over(&cib))].concat();
+    let mut found =
+        [obstacles(&cib, &conf), sbd::obstacles_here(host, &cib), agents(&taken_over(&cib))].concat();
+    found.extend(sbd::obstacle_of_two(host, &cib, &conf));
     if !found.is_empty() {
         let list: String = found.iter().map(|one| format!("\n  - {one}")).collect();
         return Err(HostError::state(format!("the cluster cannot be switched over yet:{list}"), ""));

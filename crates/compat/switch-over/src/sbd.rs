@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use hafen_cib::views::FencingDevice;
 use hafen_cib::{Cib, Element};
 use hafen_client::Waiting;
+use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::services::{self, Service, ServiceManager};
 use hafen_system::surroundings::processes_named;
 use hafen_system::{Host, HostError, disk, inspect, watchdogs};
@@ -105,6 +106,31 @@ pub(crate) fn obstacles_here(host: &Host, cib: &Cib) -> Vec<String> {
         ));
     }
     found
+}
+
+/// Returns why the end of `sbd` on one host would reset the other.
+///
+/// Corosync keeps running, so the remaining hosts keep their quorum. But with `two_node`, `sbd` cannot trust that quorum: once its
+/// peer has ended, it lives on its disk alone.
+pub(crate) fn obstacle_of_two(host: &Host, cib: &Cib, conf: &CorosyncConf) -> Option<String> {
+    if conf.value("quorum", "two_node") != Some("1") || !runs(host) {
+        return None;
+    }
+    let disks = disks(host, cib);
+    if disks.is_empty() {
+        return Some(
+            "with two_node and diskless SBD, the end of sbd on one host can reset the other. Give SBD a disk, or the cluster a \
+             quorum device"
+                .to_owned(),
+        );
+    }
+    disks.iter().find_map(|path| {
+        let error = tool(host, path, "dump").err()?;
+        Some(format!(
+            "sbd cannot read {path} ({error}). With two_node, it needs that disk as soon as it has ended on the other host. \
+             Repair the storage"
+        ))
+    })
 }
 
 /// Removes SBD's fence devices and properties from a copy of Pacemaker's CIB.

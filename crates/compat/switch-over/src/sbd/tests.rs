@@ -154,3 +154,19 @@ fn the_disks_and_the_hosts_of_other_clusters_are_found() {
     fixture.write("/usr/sbin/sbd", "#!/bin/sh\nprintf '0\\tA.example.org\\tclear\\n1\\tdb1\\tclear\\n'\n");
     assert_eq!(other_users(&fixture.host, "/dev/a", &cib), ["db1"]);
 }
+
+#[test]
+fn the_last_sbd_of_two_needs_its_disk() {
+    let fixture = Fixture::new("0", "inactive");
+    let found = |two_node: u8, cib: &Cib| {
+        let conf: CorosyncConf = format!("quorum {{\ntwo_node: {two_node}\n}}\n").parse().unwrap();
+        obstacle_of_two(&fixture.host, cib, &conf).unwrap_or_default()
+    };
+    let (with_disks, only_cards) = (cib("", ""), cib("fence_sbd", "fence_apc"));
+    assert!(found(1, &only_cards).contains("can reset the other"));
+    assert_eq!(found(0, &only_cards), "");
+    fixture.write("/usr/sbin/sbd", "#!/bin/sh\n[ $2 = /dev/x ]\n");
+    assert!(found(1, &with_disks).contains("cannot read /dev/y"));
+    fixture.write("/usr/sbin/sbd", "#!/bin/sh\n");
+    assert_eq!(found(1, &with_disks), "");
+}
