@@ -301,6 +301,19 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
 }
 
 #[test]
+fn the_last_host_that_is_stopped_in_maintenance_disarms_its_watchdog_too() {
+    let mut world = cluster("");
+    world.ask(1, property("stonith-watchdog-timeout", "60s"));
+    world.ask(1, property("maintenance-mode", "true"));
+    for (count, host) in [(1, 3), (2, 2), (3, 1)] {
+        world.pass(5_000);
+        world.ask(host, Request::Shutdown);
+        world.until("it has left", |world| world.exits.len() == count);
+    }
+    assert_eq!(world.disarmed, [3, 2, 1], "{}", world.story());
+}
+
+#[test]
 fn the_watchdog_of_a_drained_host_outlasts_an_upgrade_unless_a_vm_could_arrive_running() {
     for (migrates, fed_ms) in [(false, Some(120_000)), (true, None)] {
         let live = format!(r#"name="allow-migrate" value="{migrates}""#);

@@ -3,6 +3,8 @@
 //! A host that stops Hafen and keeps its resources, as in maintenance mode, disarms its watchdog. The watchdog's timeout then
 //! proves nothing about that host, and relying on it would start its resources twice. So the fact is stored in the configuration
 //! first: the other daemons may restart, and only a majority can rely on a watchdog.
+//!
+//! The last hosts to stop are too few to store anything, and would be reset. So in maintenance mode, the last majority records them too.
 
 use hafen_api::{Edit, LEFT_RUNNING};
 use hafen_cib::Element;
@@ -43,11 +45,29 @@ impl Node {
             || has_left && self.all_have_ledger() && self.is_marked_disarmed(&self.identity.uname)
     }
 
-    /// Whether a host that leaves with resources must wait until its attribute is on enough disks.
+    /// Returns the members with resources that could not record a disarming later, because no majority stays in maintenance mode.
+    fn hosts_without_majority(&self) -> Vec<HostId> {
+        let members = || self.replica.hosts.iter().filter(|(_, record)| *record.state() == HostState::Member);
+        let staying =
+            members().filter(|(_, record)| !record.status.attributes.contains_key("shutdown")).count();
+        if staying * 2 > self.replica.configured.len()
+            || !self.replica.cib().property_boolean("maintenance-mode")
+        {
+            return Vec::new();
+        }
+        members().map(|(host, _)| *host).filter(|host| !self.left_behind(*host).is_empty()).collect()
+    }
+
+    /// Whether a host that leaves must wait until its own attribute, or those of the last hosts, are on enough disks.
     pub(crate) fn awaits_disarming(&mut self, host: HostId) -> bool {
         let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
         let can_record = self.quorate() && self.membership.term_open && self.all_have_ledger();
         let name = self.replica.uname(host);
+        let is_unrecorded =
+            |last: &HostId| !self.is_marked_disarmed(&self.replica.uname(*last)) || self.own_change_is_open();
+        if is_armed && can_record && self.hosts_without_majority().iter().any(is_unrecorded) {
+            return true;
+        }
         if !is_armed || self.left_behind(host).is_empty() || !can_record && !self.is_marked_disarmed(&name) {
             return false;
         }
@@ -61,9 +81,11 @@ impl Node {
         if !is_armed {
             return Vec::new();
         }
+        let last = self.hosts_without_majority();
         let edit = |(host, record): (&HostId, &HostRecord)| {
             let has = |name: &str| record.status.attributes.contains_key(name);
             let is_wanted = match *record.state() {
+                HostState::Member if last.contains(host) => Some(true),
                 HostState::Member if has("shutdown") => self.fencer.is_disarming(*host).then_some(true),
                 HostState::Member => crate::node::local::starts::refusal(record).is_none().then_some(false),
                 // A configuration that was loaded meanwhile may lack the attribute.
