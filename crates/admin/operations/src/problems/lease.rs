@@ -209,7 +209,8 @@ pub fn lease_summary(status: &StatusReport) -> Option<String> {
         .hosts
         .iter()
         .filter(|(_, host)| host.as_ref().is_some_and(|host| host.state == LeaseState::Alone));
-    let alone: Vec<&String> = alone.map(|(name, _)| name).collect();
+    let is_absent = |name: &String| status.hosts.iter().any(|host| host.name == *name && !host.is_member());
+    let alone: Vec<&String> = alone.map(|(name, _)| name).filter(|name| !is_absent(name)).collect();
     let state = match lease.stage {
         Stage::Active if !alone.is_empty() => format!("{} went on alone", names(&alone)),
         Stage::Active => {

@@ -7,6 +7,8 @@ pub(super) mod fencer;
 mod fencing_report;
 pub(super) mod lease;
 mod lease_level;
+pub(super) mod lease_slots;
+mod lease_survival;
 mod members;
 pub(super) mod operator;
 mod unfenced;

@@ -1,5 +1,7 @@
 //! The node's decisions about the lease on a shared disk, with scripted reports of the executors.
 
+mod survival;
+
 use hafen_api::lease::{
     DiskState, HostLease, LeaseState, Obstacle, Order, ProofKind, Report, Setup, Stage, Verdict,
 };
@@ -31,11 +33,15 @@ fn activation(world: &World, host: u32) -> Option<LeaseActivation> {
     world.node(host).replica().cib().lease_activation()
 }
 
-/// Two hosts with a power switch and a lease disk. Only the first has reported a lease.
-fn starting() -> World {
+fn with_lease() -> String {
     let lease = r#"<nvpair id="o2" name="lease-disk" value="/dev/lease"/>
 <nvpair id="o3" name="lease-secret" value="00112233445566778899aabbccddeeff"/></cluster_property_set>"#;
-    let mut world = World::with(2, &VMS.replace("</cluster_property_set>", lease), |settings| {
+    VMS.replace("</cluster_property_set>", lease)
+}
+
+/// Two hosts with a power switch and a lease disk. Only the first has reported a lease.
+fn starting() -> World {
+    let mut world = World::with(2, &with_lease(), |settings| {
         (settings.two_node, settings.wait_for_all) = (true, true);
     });
     world.until("the lease starts", |world| settled(world, 1) && world.leases.len() == 2);
@@ -177,6 +183,11 @@ fn a_host_that_leaves_with_its_vm_suspends_the_lease_only_if_it_lacks_the_disk()
         world.ask(1, property("maintenance-mode", "true"));
         report(&mut world, host, LeaseState::Held, |report| report.own.disk = disk);
         world.ask(host, Request::Shutdown);
+        if !is_suspended {
+            report(&mut world, 3 - host, LeaseState::Alone, |_| ());
+            assert!(world.exits.is_empty(), "its own slot must say alone, too");
+            report(&mut world, host, LeaseState::Alone, |_| ());
+        }
         world.until("it has left", |world| !world.exits.is_empty());
         assert_eq!(running_on(&world, "vm1"), [host]);
         assert_eq!(activation(&world, 3 - host) == Some(LeaseActivation::Suspended), is_suspended);

@@ -14,6 +14,7 @@ use hafen_cib::views::LeaseActivation;
 use hafen_protocol::message::{ChangeSpec, ForwardedChange, Message};
 use hafen_protocol::{HostId, Transmission};
 
+use super::lease_survival::Survival;
 use crate::api::Output;
 use crate::events;
 use crate::membership::Phase;
@@ -46,6 +47,7 @@ pub(crate) struct LeaseLink {
     is_watch_done: bool,
     /// The number of IDs and of periods alone so far.
     last_number: u64,
+    pub(super) survival: Survival,
 }
 
 impl LeaseLink {
@@ -63,6 +65,11 @@ impl LeaseLink {
         self.changed_at = Some(position);
     }
 
+    /// Whether the end of the lease is committed.
+    pub(super) fn is_off(&self) -> bool {
+        self.ordered.as_ref().is_some_and(|order| order.setup == Setup::Off)
+    }
+
     fn watch_verdict(&self) -> Option<Verdict> {
         self.report.as_ref()?.verdicts.get(self.watch.as_ref()?).copied()
     }
@@ -77,6 +84,7 @@ impl Node {
     /// Updates the executor's order and this host's attribute. It runs before any start is passed to the executor.
     pub(crate) fn step_lease(&mut self) {
         self.publish_lease();
+        self.step_survival();
         let is_used = self.replica.properties().lease.is_some() || self.lease.report.is_some();
         if !is_used && self.lease.ordered.as_ref().is_none_or(|order| order.setup == Setup::Off)
             || !self.local.knows_its_host()
@@ -147,15 +155,9 @@ impl Node {
             .map(|(host, record)| (*host, record))
     }
 
-    /// Whether all other hosts are off or have stopped Hafen. None of them would answer a renewal, or take over.
+    /// Whether this host is to write `alone`. Without quorum, the hosts that it counts as gone may have formed a majority since.
     fn is_last_host(&self) -> bool {
-        let is_gone = |record: &HostRecord| match record.state() {
-            HostState::Down { .. } => true,
-            HostState::DaemonLost => record.status.attributes.contains_key(LEFT_RUNNING),
-            _ => false,
-        };
-        (self.replica.configured.len() <= 2 || self.quorate())
-            && self.other_hosts().all(|(_, record)| is_gone(record))
+        (self.replica.configured.len() <= 2 || self.quorate()) && self.goes_on_alone(self.me().host)
     }
 
     fn lease_order(&self) -> Order {

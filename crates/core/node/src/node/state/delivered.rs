@@ -51,7 +51,10 @@ impl Node {
                 self.local.settled();
                 self.log.settled();
             }
-            Message::Shutdown { host } if by_coordinator => self.shutdown_ordered(host),
+            Message::Shutdown { host } if by_coordinator => {
+                self.expect_departure(host);
+                self.shutdown_ordered(host);
+            }
             Message::Execute(order) if by_coordinator => self.execute_delivered(in_order, position, *order),
             Message::Received { position } => self.orders_received(from.host, position),
             Message::Result(result) => self.operation_result_delivered(in_order, from, position, &result),

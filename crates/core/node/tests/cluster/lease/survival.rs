@@ -1,0 +1,66 @@
+//! A host that loses both the lease disk and its peers, and must not be reset.
+
+use hafen_api::Request;
+use hafen_api::lease::{DiskState, LeaseState, Setup};
+use hafen_cib::views::LeaseActivation;
+use hafen_protocol::HostId;
+
+use super::{activation, active, order, report, with_lease};
+use crate::settled;
+use crate::world::World;
+
+fn report_disk(world: &mut World, host: u32, disk: DiskState) {
+    report(world, host, LeaseState::Held, |report| report.own.disk = disk);
+}
+
+fn three_active() -> World {
+    let mut world = World::new(3, &with_lease());
+    world.until("the lease starts", |world| settled(world, 1) && world.leases.len() == 3);
+    [1, 2, 3, 1, 2, 3].into_iter().for_each(|host| report_disk(&mut world, host, DiskState::Working));
+    assert!(matches!(activation(&world, 1), Some(LeaseActivation::Active(_))), "{}", world.story());
+    world
+}
+
+/// Shuts host2 down, and checks that it waits for host1.
+fn second_host_waits(world: &mut World) {
+    let exits = world.exits.len();
+    world.ask(2, Request::Shutdown);
+    world.until("host1 is to write alone", |world| order(world, 1).alone.is_some());
+    world.pass(3_000);
+    assert_eq!(world.exits.len(), exits, "{}", world.story());
+}
+
+#[test]
+fn a_host_leaves_only_when_the_other_needs_no_answers() {
+    for stalls in [false, true] {
+        let mut world = active();
+        second_host_waits(&mut world);
+        if stalls {
+            report_disk(&mut world, 1, DiskState::Stalled);
+        } else {
+            report(&mut world, 1, LeaseState::Alone, |_| ());
+        }
+        world.until("host2 has left", |world| !world.exits.is_empty());
+        assert_eq!(order(&world, 1).setup == Setup::Off, stalls, "{}", world.story());
+    }
+}
+
+#[test]
+fn of_three_hosts_only_the_second_to_leave_waits() {
+    let mut world = three_active();
+    world.ask(3, Request::Shutdown);
+    world.until("host3 has left", |world| world.exits.len() == 1);
+    assert_eq!(order(&world, 1).alone, None);
+    second_host_waits(&mut world);
+    report(&mut world, 1, LeaseState::Alone, |_| ());
+    world.until("host2 has left", |world| world.exits.len() == 2);
+}
+
+#[test]
+fn the_last_host_of_three_may_give_its_lease_up_when_it_has_stopped_its_vms() {
+    let mut world = three_active();
+    assert!(!order(&world, 1).without_quorum);
+    (2..=3).for_each(|host| world.power_off(HostId(host)));
+    world.until("host1 is idle", |world| order(world, 1).without_quorum && order(world, 1).runs_nothing);
+    assert_eq!(order(&world, 1).alone, None, "the other two may be running");
+}
