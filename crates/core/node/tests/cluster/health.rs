@@ -2,6 +2,7 @@
 
 mod bridges;
 mod drains;
+mod room;
 mod storage;
 
 use std::collections::{BTreeMap, BTreeSet};

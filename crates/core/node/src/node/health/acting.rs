@@ -143,11 +143,14 @@ impl Node {
         all.filter(|one| !self.health.is_baseline || !self.restricts_running(one))
     }
 
-    /// Whether a correction only limits where a running resource goes. The ban of one that has to start anyway holds in any plan.
+    /// Whether a correction must not cost a running resource its place at once. The ban of one that has to start anyway holds in
+    /// any plan, unless its cause may be just a slow read.
     fn restricts_running(&self, correction: &Correction) -> bool {
+        let is_its_host = |host: &str| correction.host.as_deref() == Some(host);
         match correction.effect {
             CorrectionEffect::Avoid | CorrectionEffect::Unmanaged => true,
             CorrectionEffect::Ban if self.runs_excused(&correction.resource) => true,
+            CorrectionEffect::Ban if self.unconfirmed_bans(&correction.resource).any(is_its_host) => true,
             CorrectionEffect::Ban => self.replica.hosts.values().any(|record| {
                 record.status.resources.get(&correction.resource).is_some_and(history::is_healthy)
             }),
@@ -191,13 +194,34 @@ impl Node {
         planned
     }
 
-    /// Returns the time until every storage fault has lasted for `storage-loss-timeout`.
-    fn storage_wait_ms(&self) -> u64 {
+    /// Returns the time until a host's fault of some storage has lasted for `storage-loss-timeout`. Storage without a result has no
+    /// fault yet, and all of that time is left.
+    fn confirmed_in_ms(&self, host: &str, storage: &str) -> u64 {
         let timings = Timings::of(self.replica.cib().property_duration_ms(STORAGE_LOSS_TIMEOUT));
-        let faults = self.health.decision.status.storage_faults.iter();
-        let left =
-            faults.map(|fault| timings.silent_ms.saturating_sub(fault.for_seconds.saturating_mul(1000)));
-        left.max().unwrap_or(0)
+        let mut faults = self.health.decision.status.storage_faults.iter();
+        let fault = faults.find(|fault| fault.host == host && fault.storage == storage);
+        timings.silent_ms.saturating_sub(fault.map_or(0, |fault| fault.for_seconds.saturating_mul(1000)))
+    }
+
+    /// Returns the hosts from which a VM is banned for storage that may still answer.
+    pub(crate) fn unconfirmed_bans<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a str> {
+        self.health.decision.directives.iter().filter_map(move |one| match one {
+            Directive::Ban { vm, host, storage } if vm == id && self.confirmed_in_ms(host, storage) > 0 => {
+                Some(host.as_str())
+            }
+            _ => None,
+        })
+    }
+
+    /// Returns the time until every storage fault, and the cause of every ban, has lasted for `storage-loss-timeout`.
+    fn storage_wait_ms(&self) -> u64 {
+        let decision = &self.health.decision;
+        let faults = decision.status.storage_faults.iter().map(|fault| (&fault.host, &fault.storage));
+        let bans = decision.directives.iter().filter_map(|one| match one {
+            Directive::Ban { host, storage, .. } => Some((host, storage)),
+            _ => None,
+        });
+        faults.chain(bans).map(|(host, storage)| self.confirmed_in_ms(host, storage)).max().unwrap_or(0)
     }
 
     /// Whether a fencing for lost storage is needless, because its target reads that storage again. No other fencing lacks both a

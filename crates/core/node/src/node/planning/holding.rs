@@ -165,7 +165,8 @@ impl Node {
     }
 
     /// Returns the actions that a fencing, a requested stop or the restart of a failed resource needs, and those that the start of
-    /// a resource that is down needs. `leaving` are the actions that take running resources down.
+    /// a resource that is down needs. A failed VM that a slow read keeps off a host counts as down once it has stopped. `leaving`
+    /// are the actions that take running resources down.
     fn needed_by_others(
         &self,
         plan: &Plan,
@@ -186,8 +187,12 @@ impl Node {
             match (action.task(), subject(action)) {
                 _ if matches!(action.kind, ActionKind::Fence { .. }) => urgent.push(action.id),
                 (OperationName::Stop, Some((id, _))) if is_disabled(id) => urgent.push(action.id),
-                (OperationName::Start, Some(own)) if !running.contains(&own) && starting.contains(own.0) => {
-                    let goals = if stopping.contains(&own) { &mut urgent } else { &mut awaited };
+                (task @ (OperationName::Stop | OperationName::Start), Some(own))
+                    if !running.contains(&own) && starting.contains(own.0) =>
+                {
+                    let may_wait = *task == OperationName::Start
+                        && (!stopping.contains(&own) || self.unconfirmed_bans(own.0).next().is_some());
+                    let goals = if may_wait { &mut awaited } else { &mut urgent };
                     goals.push(action.id);
                 }
                 _ => {}
@@ -365,3 +370,6 @@ impl Node {
         early.into_iter().map(|action| action.id).filter(|id| !needed.contains(id)).collect()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -6,7 +6,7 @@ use hafen_api::{Edit, Request};
 use super::Site;
 
 impl Site {
-    fn stall(&mut self, hosts: &[u32]) {
+    pub(super) fn stall(&mut self, hosts: &[u32]) {
         self.lose(hosts, StorageState::Silent);
         self.pass(2);
     }
