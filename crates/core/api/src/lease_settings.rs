@@ -18,7 +18,9 @@ pub fn lease_timings(cib: &Cib) -> Timings {
 pub fn lease_settings(cib: &Cib) -> Option<Settings> {
     let (activation, counts) = match cib.lease_activation()? {
         LeaseActivation::Starting(number) => (number, false),
-        LeaseActivation::Active(number) => (number, true),
+        LeaseActivation::Active(number)
+        | LeaseActivation::Degraded(number)
+        | LeaseActivation::Recovering(number) => (number, true),
         LeaseActivation::Suspended => return None,
     };
     let (path, secret) = cib.lease_identity()?;

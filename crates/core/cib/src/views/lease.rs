@@ -17,8 +17,20 @@ pub enum LeaseActivation {
     Starting(u64),
     /// All hosts have reported a lease, so it counts as a fencing level.
     Active(u64),
+    /// The lease counts, and one host of two lacks the disk. That host may go on without a lease once the other is fenced. So a
+    /// daemon that starts with this stage does not rely on the lease before it has met the other host.
+    Degraded(u64),
+    /// The step from `Degraded` back to `Active`. No host goes on without a lease any more, and a new daemon does not rely on it yet.
+    Recovering(u64),
     /// No host needs a lease until all are members again.
     Suspended,
+}
+
+impl LeaseActivation {
+    /// Whether the lease is a fencing level.
+    pub fn counts(self) -> bool {
+        matches!(self, Self::Active(_) | Self::Degraded(_) | Self::Recovering(_))
+    }
 }
 
 impl Cib {
@@ -34,7 +46,7 @@ impl Cib {
 
     /// Whether the lease is a fencing level.
     pub fn counts_on_lease(&self) -> bool {
-        matches!(self.lease_activation(), Some(LeaseActivation::Active(_)))
+        self.lease_activation().is_some_and(LeaseActivation::counts)
     }
 
     /// The path and the secret of the lease disk, if [`Self::has_lease`].
@@ -49,7 +61,9 @@ impl Cib {
         let number = |prefix| u64::from_str_radix(value.strip_prefix(prefix)?, 16).ok();
         let running = number("starting-")
             .map(LeaseActivation::Starting)
-            .or(number("active-").map(LeaseActivation::Active));
+            .or(number("active-").map(LeaseActivation::Active))
+            .or(number("degraded-").map(LeaseActivation::Degraded))
+            .or(number("recovering-").map(LeaseActivation::Recovering));
         running.or((value == "suspended").then_some(LeaseActivation::Suspended))
     }
 
@@ -63,6 +77,8 @@ impl Cib {
             None => return,
             Some(LeaseActivation::Starting(number)) => format!("starting-{number:x}"),
             Some(LeaseActivation::Active(number)) => format!("active-{number:x}"),
+            Some(LeaseActivation::Degraded(number)) => format!("degraded-{number:x}"),
+            Some(LeaseActivation::Recovering(number)) => format!("recovering-{number:x}"),
             Some(LeaseActivation::Suspended) => "suspended".to_owned(),
         };
         self.set_property(ACTIVATION, &value);

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use hafen_api::lease::{
-    HostLease, LeaseStatus, Leave, Order, ProofKind, ProofRequest, Report, Setup, Stage, Verdict,
+    HostLease, LeaseState, LeaseStatus, Leave, Order, ProofKind, ProofRequest, Report, Setup, Stage, Verdict,
 };
 use hafen_api::{Advice, Edit, LEFT_RUNNING, ProofLevel};
 use hafen_cib::views::LeaseActivation;
@@ -84,7 +84,7 @@ impl Node {
     /// Updates the executor's order and this host's attribute. It runs before any start is passed to the executor.
     pub(crate) fn step_lease(&mut self) {
         self.publish_lease();
-        self.step_survival();
+        self.step_survival(self.lease.changed_at);
         let is_used = self.replica.properties().lease.is_some() || self.lease.report.is_some();
         if !is_used && self.lease.ordered.as_ref().is_none_or(|order| order.setup == Setup::Off)
             || !self.local.knows_its_host()
@@ -242,7 +242,11 @@ impl Node {
         let is_joined =
             self.membership.phase == Phase::Synchronised && !self.link.is_alone() && !self.local.is_removed();
         let is_stuck = self.quorum.quorate() == Some(false) || !self.quorum.has_met_majority();
-        let is_wanted = counts && is_joined && is_stuck && self.replica.configured.len() == 2;
+        let is_wanted = counts
+            && is_joined
+            && is_stuck
+            && self.replica.configured.len() == 2
+            && !self.is_lease_degraded();
         let other = self.other_hosts().map(|(host, _)| host).next();
         let Some(other) = other.filter(|other| is_wanted && !self.membership.in_ring(*other)) else {
             (self.lease.watch, self.lease.is_watch_done) = (None, false);
@@ -274,6 +278,7 @@ impl Node {
         let counts = self.replica.properties().lease.as_ref().is_some_and(|settings| settings.counts);
         let permits = match &self.lease.report {
             Some(report) if report.alone.is_some() && report.alone == self.lease.alone_since_ms => true,
+            Some(report) if report.own.state == LeaseState::Held && self.is_other_barred() => true,
             Some(report) => !counts && !report.counts && !report.own.state.is_held(),
             None => !counts,
         };
@@ -313,7 +318,7 @@ impl Node {
         let cib = self.replica.cib();
         let disk = cib.lease_disk()?.to_owned();
         let stage = match cib.lease_activation() {
-            Some(LeaseActivation::Active(_)) => Stage::Active,
+            Some(activation) if activation.counts() => Stage::Active,
             Some(LeaseActivation::Starting(_)) | None if cib.has_lease() => Stage::Starting,
             _ => Stage::Suspended,
         };

@@ -49,6 +49,11 @@ impl Node {
                 .host_by_name(uname)
                 .and_then(|host| Some((host, self.replica.hosts.get(&host)?)));
             let (host, record) = target.ok_or("counts only for hosts")?;
+            if self.is_lease_degraded() && !self.quorum.has_met_majority() {
+                return Err(format!(
+                    "does not count, because {uname} may have gone on without the lease disk"
+                ));
+            }
             let lease = self.lease_of(record).unwrap_or_default();
             let is_bound = lease.state.is_held() || lease.state == LeaseState::Resetting;
             let is_idle =
@@ -163,26 +168,26 @@ impl Node {
             }
             Some(_) if self.would_earlier_release_reset_a_host() => Some(LeaseActivation::Suspended),
             Some(LeaseActivation::Starting(_)) if !self.all_have_ledger() => None,
-            Some(LeaseActivation::Active(_)) if !self.all_have_ledger() => {
-                Some(LeaseActivation::Starting(number))
-            }
+            Some(_) if !self.all_have_ledger() => Some(LeaseActivation::Starting(number)),
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }
             // A lease that no host can take would keep all resources down.
-            Some(LeaseActivation::Active(_)) => {
+            Some(stage) => {
                 let cannot_help = |record: &HostRecord| match record.state() {
                     HostState::Member => self.lease_of(record).is_some_and(|lease| lease.state.is_failed()),
                     HostState::Down { proof } => *proof == Some(ProofLevel::Human) || self.majority_is_here(),
                     _ => false,
                 };
-                all(&cannot_help).then_some(LeaseActivation::Starting(number))
+                all(&cannot_help)
+                    .then_some(LeaseActivation::Starting(number))
+                    .or_else(|| self.stage_after(stage))
             }
         }
     }
 
     /// Whether a host has a lease, and only its peers renew it.
-    fn lives_on_answers(&self, record: &HostRecord) -> bool {
+    pub(super) fn lives_on_answers(&self, record: &HostRecord) -> bool {
         self.lease_of(record).is_some_and(|lease| lease.depends_on_peers())
     }
 

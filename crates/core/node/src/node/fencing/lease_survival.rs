@@ -3,11 +3,15 @@
 //! Once those are gone, it can neither write `alone` nor commit a suspension. So that is prepared while they are members. A host
 //! that shuts down stays until those that need its answers have written `alone`. A stall of the disk that is not noticed yet would
 //! otherwise reset them.
+//!
+//! A fenced host of two may boot, find the survivor's slot silent, and take over. So both first store the stage `Degraded`, which
+//! bars a new daemon from that. The survivor may then commit a suspension by itself, once a device has ended the other's daemon.
 
 use std::collections::BTreeSet;
 
 use hafen_api::LEFT_RUNNING;
 use hafen_api::lease::LeaseState;
+use hafen_cib::views::LeaseActivation;
 use hafen_protocol::HostId;
 
 use super::lease::reported_by;
@@ -19,6 +23,9 @@ use crate::replica::{HostRecord, HostState};
 pub(super) struct Survival {
     /// The hosts that the coordinator has permitted to leave, until they have.
     departing: BTreeSet<HostId>,
+    /// Whether the other host has stored the stage `Degraded`, and cannot have stored `Active` since. That would need `Recovering`
+    /// to be committed first, so this host would know.
+    is_degraded_on_both: bool,
 }
 
 fn has_left_running(record: &HostRecord) -> bool {
@@ -31,12 +38,78 @@ impl Node {
         self.lease.survival.departing.insert(host);
     }
 
-    /// Forgets the hosts that have left, or no longer want to.
-    pub(super) fn step_survival(&mut self) {
+    /// Updates what is prepared. `changed_at` is the position of the last change of the configuration in this view.
+    pub(super) fn step_survival(&mut self, changed_at: Option<u64>) {
+        self.lease.survival.is_degraded_on_both = self.is_degraded_on_both(changed_at);
         let hosts = &self.replica.hosts;
         let is_leaving =
             |record: &HostRecord| record.is_present() && record.status.attributes.contains_key("shutdown");
         self.lease.survival.departing.retain(|host| hosts.get(host).is_some_and(is_leaving));
+    }
+
+    fn is_degraded_on_both(&self, changed_at: Option<u64>) -> bool {
+        let properties = self.replica.properties();
+        let was = self.lease.survival.is_degraded_on_both;
+        if !was && properties.lease.is_none() {
+            return false;
+        }
+        let is_stored = |position| {
+            let hosts = self.membership.persisted_at(position);
+            self.replica.configured.keys().all(|host| hosts.contains(host))
+        };
+        match self.replica.cib().lease_activation() {
+            Some(LeaseActivation::Degraded(_)) if self.majority_is_here() => {
+                changed_at.is_some_and(is_stored)
+            }
+            // The change that ends the lease has yet to be committed.
+            Some(LeaseActivation::Degraded(_) | LeaseActivation::Suspended) | None => {
+                was && !self.majority_is_here()
+            }
+            Some(_) => false,
+        }
+    }
+
+    /// Whether the other host of two may run without a lease, unless this daemon has met it.
+    pub(super) fn is_lease_degraded(&self) -> bool {
+        let stage = self.replica.cib().lease_activation();
+        matches!(stage, Some(LeaseActivation::Degraded(_) | LeaseActivation::Recovering(_)))
+    }
+
+    /// Whether the other host of two is fenced, and its next daemon will not rely on this host's lease. A proof by the lease does
+    /// not suffice, because it may have spared the present daemon.
+    pub(super) fn is_other_barred(&self) -> bool {
+        let has_ended = |(host, record): (HostId, &HostRecord)| {
+            matches!(record.state(), HostState::Down { proof: Some(_) })
+                && !self.replica.all_waited_out().contains(&host)
+        };
+        self.lease.survival.is_degraded_on_both
+            && self.replica.configured.len() == 2
+            && self.other_hosts().all(has_ended)
+    }
+
+    /// Returns the next stage of a lease that counts, if it must change. Without a fence device, `Degraded` would only keep one
+    /// host from starting after a power failure.
+    pub(super) fn stage_after(&self, stage: LeaseActivation) -> Option<LeaseActivation> {
+        let lacks_disk =
+            |record: &HostRecord| *record.state() == HostState::Member && self.lives_on_answers(record);
+        let is_degraded = self.replica.configured.len() == 2
+            && self.replica.hosts.values().any(lacks_disk)
+            && self
+                .replica
+                .cib()
+                .fencing_devices()
+                .any(|device| device.is_enabled() && !device.is_watchdog());
+        match (stage, is_degraded) {
+            (LeaseActivation::Active(number) | LeaseActivation::Recovering(number), true) => {
+                Some(LeaseActivation::Degraded(number))
+            }
+            (LeaseActivation::Degraded(_), true) => {
+                self.is_other_barred().then_some(LeaseActivation::Suspended)
+            }
+            (LeaseActivation::Degraded(number), false) => Some(LeaseActivation::Recovering(number)),
+            (LeaseActivation::Recovering(number), false) => Some(LeaseActivation::Active(number)),
+            _ => None,
+        }
     }
 
     /// Whether a host cannot count on answers, because it leaves with its resources, or because no majority of the hosts remains.

@@ -31,6 +31,52 @@ fn second_host_waits(world: &mut World) {
 }
 
 #[test]
+fn the_survivor_without_the_disk_is_freed_and_the_fenced_host_does_not_take_over() {
+    for survivor in [1, 2] {
+        let (mut world, fenced) = (active(), 3 - survivor);
+        report_disk(&mut world, survivor, DiskState::Stalled);
+        assert!(matches!(&order(&world, survivor).setup, Setup::Use(settings) if settings.counts));
+        world.power_off(HostId(fenced));
+        world.until("the survivor is free", |world| order(world, survivor).setup == Setup::Off);
+        world.power_off(HostId(survivor));
+        world.pass(10_000);
+        world.boot(HostId(fenced));
+        world.pass(60_000);
+        assert!(matches!(activation(&world, fenced), Some(LeaseActivation::Degraded(_))));
+        assert!(order(&world, fenced).proofs.is_empty(), "it must not watch the survivor's slot");
+    }
+}
+
+/// Cuts the power of host2, and checks that host1 keeps its lease although it lacks the disk.
+fn stays_bound(prepare: fn(&mut World)) {
+    let mut world = active();
+    prepare(&mut world);
+    world.power_off(HostId(2));
+    report_disk(&mut world, 1, DiskState::Stalled);
+    world.pass(30_000);
+    assert!(matches!(&order(&world, 1).setup, Setup::Use(settings) if settings.counts), "{}", world.story());
+}
+
+#[test]
+fn the_survivor_stays_bound_while_the_other_host_could_take_over() {
+    stays_bound(|_| ());
+    stays_bound(|world| {
+        world.fill_disk(2, true);
+        report_disk(world, 1, DiskState::Stalled);
+    });
+    stays_bound(|world| {
+        world.fencing_fails = true;
+        report_disk(world, 1, DiskState::Stalled);
+    });
+    stays_bound(|world| {
+        let before = activation(world, 1);
+        report_disk(world, 1, DiskState::Stalled);
+        report_disk(world, 1, DiskState::Working);
+        assert_eq!(activation(world, 2), before);
+    });
+}
+
+#[test]
 fn a_host_leaves_only_when_the_other_needs_no_answers() {
     for stalls in [false, true] {
         let mut world = active();
