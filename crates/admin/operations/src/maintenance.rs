@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hafen_fix::{Fix, Objection};
-use hafen_procedures::maintenance::{self as steps, Effect, Phase, State, Step};
+use hafen_procedures::maintenance::{self as steps, Effect, Phase, Step};
 pub use hafen_procedures::maintenance::{
     Finding, Goal, HostFacts, IfBlocked, Job, JobProgress, RebootPolicy, Refusal, Remedy, RunState, Schedule,
-    Votes,
+    State, Votes,
 };
 use serde::{Deserialize, Serialize};
 

@@ -16,8 +16,8 @@ use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;
-pub use crate::node::TaskDelivery;
 pub use crate::node::local::copies::{CopyCommand, CopyResult};
+pub use crate::node::{LiveDrain, TaskDelivery};
 use crate::replica::Configuration;
 
 /// Identity of this member.
@@ -110,6 +110,8 @@ pub enum Input {
     Health(Box<hafen_health::Samples>),
     /// Whether this host would keep its quorum with exactly half of the hosts, by `two_node` or by a quorum device's vote.
     HalfHasQuorum(bool),
+    /// The hosts that tasks are draining. It replaces the last list.
+    LiveDrains(Vec<LiveDrain>),
     /// A result of the search for copies that the cluster did not start.
     Copies(CopyResult),
     /// A client's request.

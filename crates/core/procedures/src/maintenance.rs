@@ -142,6 +142,12 @@ pub struct Turn {
     /// The VMs that are to leave the host by live migration.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     live_vms: BTreeSet<String>,
+    /// Whether the job allows the interruption of other resources.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    may_stop: bool,
+    /// Whether the drain has ended because the cluster did nothing more.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_stuck: bool,
 }
 
 /// The recorded state of a task.
@@ -228,6 +234,15 @@ impl State {
     /// Records that a host has refused an effect. The next step halts.
     pub fn refused(&mut self, why: String) {
         self.problem = Some(why);
+    }
+
+    /// Returns the host whose standby the cluster must not carry out at the cost of a stop. If the job allows stops, that holds
+    /// only for the VMs that come with it. It is recorded before the standby begins, and until it has ended.
+    #[must_use]
+    pub fn live_drain(&self) -> Option<(&str, Option<&BTreeSet<String>>)> {
+        let is_draining = matches!(self.phase, Phase::Standby | Phase::Drain | Phase::Withdraw);
+        let turn = self.turn.as_ref().filter(|turn| is_draining && !turn.was_standby)?;
+        Some((turn.host.as_str(), turn.may_stop.then_some(&turn.live_vms)))
     }
 
     /// Describes the current step.

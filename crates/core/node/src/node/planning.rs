@@ -7,6 +7,7 @@ pub(super) mod graph;
 mod handovers;
 mod holding;
 pub(super) mod in_flight;
+mod live_drains;
 mod overdue;
 mod plan;
 pub(super) mod planner;

@@ -1,7 +1,7 @@
 //! Carries the messages about tasks for the shell, and reports which daemons have ended.
 //!
 //! The table of tasks is a state machine of its own (`hafen-tasks`). It needs only the total order, the members and the term. None
-//! of its messages touches the replica, so a task causes no plan.
+//! of its messages touches the replica, so they cause no plan.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -20,12 +20,21 @@ pub enum TaskDelivery {
     Message { from: DaemonId, json: String },
 }
 
+/// A host that a task puts into standby, after a preview has shown what that interrupts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LiveDrain {
+    pub host: String,
+    /// The VMs that must migrate live, if the user has allowed the stop of others. With `None`, nothing may be interrupted.
+    pub only: Option<BTreeSet<String>>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct TaskLink {
     /// The version of the shell's messages. `None` if it runs no tasks.
     version: Option<u32>,
     deliveries: VecDeque<TaskDelivery>,
     halted: Vec<Task>,
+    drains: Vec<LiveDrain>,
 }
 
 fn daemon_id(member: MemberId) -> DaemonId {
@@ -63,6 +72,19 @@ impl Node {
     /// Sets the halted tasks that the status shows.
     pub fn set_halted_tasks(&mut self, halted: Vec<Task>) {
         self.task_link.halted = halted;
+    }
+
+    /// Returns the last value of `Input::LiveDrains`.
+    pub fn live_drains(&self) -> &[LiveDrain] {
+        &self.task_link.drains
+    }
+
+    pub(super) fn set_live_drains(&mut self, drains: Vec<LiveDrain>) {
+        // The last plan may have left out a standby for an earlier drain.
+        let earlier = std::mem::replace(&mut self.task_link.drains, drains);
+        if !earlier.is_empty() && self.is_coordinator() {
+            self.planner.plan_again("a drain has changed or ended");
+        }
     }
 
     /// Multicasts a message about tasks. Returns false if there is no room, and the shell must retry. A message outside a round is

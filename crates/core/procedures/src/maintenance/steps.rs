@@ -56,7 +56,7 @@ pub fn next<O: Observer>(job: &Job, state: &mut State, observer: &mut O) -> Resu
         Phase::Standby => context.standby()?,
         Phase::Drain => context.drain()?,
         Phase::Withdraw => context.end_standby(Phase::Report),
-        Phase::Report => context.report(),
+        Phase::Report => context.report()?,
         Phase::Update => context.update(),
         Phase::Reboot => context.reboot(),
         Phase::Check => context.check(),
@@ -210,6 +210,8 @@ impl<O: Observer> Context<'_, O> {
             known_errors,
             boot_id: String::new(),
             live_vms,
+            may_stop: self.job.if_blocked == IfBlocked::Stop,
+            is_stuck: false,
         });
         Ok(self.enter(Phase::Standby))
     }
@@ -251,9 +253,14 @@ impl<O: Observer> Context<'_, O> {
         self.enter(Phase::Withdraw)
     }
 
-    fn report(&mut self) -> Step {
-        let why = self.state.problem.take().unwrap_or_default();
-        self.give_up(why)
+    fn report(&mut self) -> Result<Step, O::Error> {
+        // A preview shows the obstacles only now that the standby has ended.
+        let obstacles = if self.turn().is_stuck { self.observer.obstacles(&self.host)? } else { Vec::new() };
+        let mut why = self.state.problem.take().unwrap_or_default();
+        if !obstacles.is_empty() {
+            why = format!("{why}. {}", joined(obstacles.iter().map(|one| &one.text), "; "));
+        }
+        Ok(self.give_up(why))
     }
 
     fn end_standby(&mut self, then: Phase) -> Step {
@@ -286,6 +293,7 @@ impl<O: Observer> Context<'_, O> {
         if !is_stuck && !self.has_lasted(SETTLE_TIMEOUT_MS) {
             return Ok(Step::Wait);
         }
+        self.turn().is_stuck = !is_online;
         let why = if is_online { format!("the standby of {host} was ended") } else { self.what_stays() };
         Ok(self.withdraw(why))
     }

@@ -291,6 +291,30 @@ fn a_restart_that_no_preview_has_announced_is_named_and_halts_an_update() {
 }
 
 #[test]
+fn a_drain_whose_target_is_closed_forbids_stops_throughout_its_standby_and_names_the_obstacle() {
+    let (job, mut model, mut state) =
+        (Job::of_host(Goal::Drain, "h1", false), Model::new(2), State::default());
+    for _ in 0..STEPS_MAXIMUM {
+        let recorded = state.clone();
+        let Ok(step) = next(&job, &mut state, &mut model);
+        if let Step::Do(effect) = &step {
+            model.apply(effect).expect("a standby or its end");
+            model.host_mut("h2").is_standby = true;
+        }
+        if model.hosts["h1"].is_standby || matches!(step, Step::Do(_)) {
+            assert_eq!(recorded.live_drain(), Some(("h1", None)), "{step:?}");
+        }
+        if let Step::Fail(text) = step {
+            assert!(text.contains("a1 stays") && text.contains("a1 cannot migrate"), "{text}");
+            assert!(state.live_drain().is_none() && !model.hosts["h1"].is_standby);
+            return;
+        }
+        model.tick();
+    }
+    panic!("the task does not end: {state:?}")
+}
+
+#[test]
 fn a_drain_that_would_take_storage_from_a_vm_is_refused() {
     let [_, mirrored, _] = clusters();
     for (fault, words) in [(Fault::SoleCopy, "h1 has the only good copy"), (Fault::OtherVm, "h1 runs stray")]

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hafen_api::tasks::{
-    self, Facts, FailureCause, Member, Outcome, Report, Table, Task, TaskId, TaskResult, TaskState, Turn,
-    Version,
+    self, Facts, FailureCause, Member, Outcome, Record, Report, Table, Task, TaskId, TaskKind, TaskResult,
+    TaskState, Turn, Version,
 };
-use hafen_node::api::TaskDelivery;
+use hafen_node::api::{LiveDrain, TaskDelivery};
+use hafen_operations::maintenance;
 use hafen_operations::tasks::{TaskContext, procedure_names, run_step};
 
 use super::task_requests::TaskRequests;
@@ -41,7 +42,7 @@ pub(super) struct Tasks {
     steps: BTreeMap<TaskId, (u32, Arc<AtomicBool>)>,
     /// Messages for which the bus had no room.
     unsent: VecDeque<String>,
-    /// The version of the table whose halted tasks the node has.
+    /// The version of the table whose halted tasks and drains the node has.
     published: Version,
 }
 
@@ -138,6 +139,16 @@ impl Tasks {
     }
 }
 
+/// Returns the drain that a task is carrying out.
+fn live_drain(record: &Record) -> Option<LiveDrain> {
+    if !matches!(record.task.kind, TaskKind::Drain | TaskKind::RebootHost | TaskKind::Update) {
+        return None;
+    }
+    let state: maintenance::State = serde_json::from_str(&record.turn().state?).ok()?;
+    let (host, only) = state.live_drain()?;
+    Some(LiveDrain { host: host.to_owned(), only: only.cloned() })
+}
+
 impl Shell {
     /// Lets the member react to all that has happened, and carries out its outputs.
     pub(super) fn exchange_tasks(&mut self) {
@@ -174,6 +185,11 @@ impl Shell {
         }
         if let Some(halted) = self.tasks.take_halted() {
             self.node.set_halted_tasks(halted);
+            let drains: Vec<LiveDrain> =
+                self.tasks.member.table().open().iter().filter_map(live_drain).collect();
+            if drains != self.node.live_drains() {
+                self.feed(Input::LiveDrains(drains));
+            }
         }
         self.answer_task_waits(now.monotonic_ms);
     }

@@ -61,7 +61,7 @@ fn node_of(action: &Action) -> Option<&str> {
 
 /// The effect of a plan on a running resource. The mildest comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Interruption {
+pub(super) enum Interruption {
     None,
     Restart,
     Stop,

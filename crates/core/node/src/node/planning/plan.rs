@@ -11,10 +11,11 @@ use hafen_protocol::message::Message;
 use hafen_scheduler::Plan;
 
 use super::in_flight::Operation;
+use super::live_drains;
 use crate::api::Output;
 use crate::driver::{Command, Driver, DriverSettings};
 use crate::events::{self, Transition};
-use crate::node::Node;
+use crate::node::{LiveDrain, Node};
 use crate::properties;
 use crate::status_xml::Absences;
 
@@ -113,14 +114,16 @@ impl Node {
         (may_overlap || operations.is_empty() && self.planner.earlier().is_empty()).then_some(operations)
     }
 
-    /// Runs the scheduler, and applies the node's additions to its rules. Also returns the scheduler's input.
-    fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Absences, Plan) {
+    /// Runs the scheduler without the standby of the `paused` drains, and removes the actions that have to wait. Returns the input,
+    /// the plan, and whether there were any.
+    fn plan_around(&mut self, operations: &[Operation], paused: &[LiveDrain]) -> (Cib, Absences, Plan, bool) {
         let (cib, absences, mut plan) = self.plan_without_harm(|node| {
             let (mut cib, absences) = if operations.is_empty() {
                 node.planning_input(&node.replica)
             } else {
                 node.planning_input_in_flight()
             };
+            live_drains::leave_out(&mut cib, paused);
             node.hide_history_of_lost_hosts(&mut cib);
             node.stop_if_suicide_fails(&mut cib);
             let plan = node.run_scheduler(&mut cib, node.now.epoch_seconds());
@@ -130,6 +133,22 @@ impl Node {
         self.skip_waits_for_room(&mut plan);
         self.probe_before_leaving(&mut plan);
         let has_held_back = self.hold_back(&mut plan, operations);
+        (cib, absences, plan, has_held_back)
+    }
+
+    /// Runs the scheduler, and applies the node's additions to its rules. Also returns the scheduler's input.
+    fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Absences, Plan) {
+        let mut made = self.plan_around(operations, &[]);
+        let harm = self.harm_in_drains(&made.2);
+        if !harm.is_empty() {
+            let drains = self.live_drains().to_vec();
+            let paused = self.plan_around(operations, &drains);
+            let anyway = self.harm_in_drains(&paused.2);
+            if harm.iter().any(|(id, how)| anyway.get(id) < Some(how)) {
+                made = paused;
+            }
+        }
+        let (cib, absences, mut plan, has_held_back) = made;
         self.planner.note_held_back(has_held_back);
         self.keep_only_probes(&mut plan);
         #[cfg(feature = "mutants")]

@@ -1,7 +1,9 @@
-//! Reads that stall while a host is drained delay its migrations, and stop nothing.
+//! Reads that stall while a host is drained delay its migrations, and stop nothing. Nor does the loss of a task's only target.
 
 use hafen_api::health::StorageState;
 use hafen_api::{Edit, Request};
+use hafen_node::api::{Input, LiveDrain};
+use hafen_protocol::HostId;
 
 use super::Site;
 
@@ -14,6 +16,33 @@ impl Site {
     fn drain_host1(&mut self) {
         let (node, name) = ("host1".into(), "standby".into());
         self.change(Edit::NodeAttribute { node, name, value: Some("on".into()) });
+    }
+
+    fn set_live_drains(&mut self, drains: &[LiveDrain]) {
+        for host in 1..=3 {
+            self.world.input(HostId(host), Input::LiveDrains(drains.to_vec()));
+        }
+    }
+
+    /// Returns a cluster in which a task drains host1. Its VMs migrate to host2 one after the other, and have no other target.
+    fn in_live_drain(only: Option<&str>) -> Site {
+        let closed =
+            |vm| format!(r#"<rsc_location id="{vm}-not-3" rsc="{vm}" node="host3" score="-INFINITY"/>"#);
+        let order = r#"<rsc_order id="db-first" first="db" then="web"/>"#.to_owned();
+        let mut site = Site::with(3, "", &[closed("db"), closed("web"), order].concat());
+        site.world.agents.slow.insert(("db".into(), "migrate_to".into()), 8_000);
+        site.set_live_drains(&[LiveDrain {
+            host: "host1".into(),
+            only: only.map(|vm| [vm.to_owned()].into()),
+        }]);
+        site.drain_host1();
+        assert_eq!(site.actions(), ["migrate_to db 1"], "{}", site.world.story());
+        site
+    }
+
+    fn close_host2_to_web(&mut self) {
+        let xml = r#"<rsc_location id="web-not-2" rsc="web" node="host2" score="-INFINITY"/>"#.to_owned();
+        self.change(Edit::Put { section: "constraints".into(), xml });
     }
 
     /// Ends all faults, and checks that both VMs leave host1 by one live migration each.
@@ -122,5 +151,48 @@ fn a_plan_that_is_aborted_between_ordered_migrations_restarts_nothing() {
         let counts = ["migrate_to", "start"].map(|one| site.count(one));
         assert_eq!(counts, [2, 0], "{}", site.world.story());
         assert_eq!(["db", "web"].map(|vm| site.host_of(vm) == 1), [name == "standby"; 2]);
+    }
+}
+
+#[test]
+fn the_drain_of_a_task_stops_nothing_if_its_only_target_is_closed_or_fails() {
+    let losses: [fn(&mut Site); 3] = [
+        Site::close_host2_to_web,
+        |site| {
+            site.change(Edit::NodeAttribute {
+                node: "host2".into(),
+                name: "standby".into(),
+                value: Some("on".into()),
+            })
+        },
+        |site| {
+            site.world.agents.fail(1, "db", "migrate_to", 1);
+            site.world.power_off(HostId(2));
+        },
+    ];
+    for lose in losses {
+        let mut site = Site::in_live_drain(None);
+        lose(&mut site);
+        site.pass(50);
+        let counts = ["stop web", "start web", "start db"].map(|one| site.count(one));
+        assert_eq!(
+            (counts, ["db", "web"].map(|vm| site.host_of(vm))),
+            ([0; 3], [1; 2]),
+            "{}",
+            site.world.story()
+        );
+        // Without the task, it is a plain standby.
+        site.set_live_drains(&[]);
+        site.until(20, |site| site.host_of("web") == 0);
+    }
+}
+
+#[test]
+fn a_drain_that_may_stop_vms_spares_those_that_were_to_migrate() {
+    for (spared, host) in [("web", 1), ("db", 0)] {
+        let mut site = Site::in_live_drain(Some(spared));
+        site.close_host2_to_web();
+        site.pass(30);
+        assert_eq!(site.host_of("web"), host, "{}", site.world.story());
     }
 }
