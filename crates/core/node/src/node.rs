@@ -7,10 +7,10 @@
 //!
 //! | Folder | Parts |
 //! |---|---|
-//! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `DownEvidence` of absent hosts |
+//! | `membership` | `Link` to the bus, the `Group` with its election, `Quorum`, and the `DownEvidence` and `DoubtedHosts` for absent hosts |
 //! | `state` | The `Replicated` state, its `Storage`, and the `Stopwatches` for its age |
 //! | `planning` | The `Planner`, the coordinator's other `Duties`, and `ResourceRetries` |
-//! | `fencing` | The `Fencer`, and the `LeaseLink` to the executor |
+//! | `fencing` | The `Fencer`, the `LeaseLink` to the executor, and the `SlotDoubts` about other releases |
 //! | `health` | The hosts' reports about their storage and bridges, and what follows from them |
 //! | `local` | `Local`: this host's orders, results, checkpoint and watchdog |
 //! | `clients` | `Requests`, and the status |
@@ -51,6 +51,7 @@ use hafen_protocol::{MemberId, Message, Now, StateMachine, Transmission};
 use self::clients::requests::Requests;
 use self::fencing::fencer::Fencer;
 use self::fencing::lease::LeaseLink;
+use self::fencing::lease_slots::SlotDoubts;
 use self::health::Health;
 use self::local::host::Local;
 use self::log::Log;
@@ -58,6 +59,7 @@ use self::membership::down_evidence::DownEvidence;
 use self::membership::group::Group;
 use self::membership::link::Link;
 use self::membership::quorum::Quorum;
+use self::membership::spared::DoubtedHosts;
 use self::planning::duties::Duties;
 use self::planning::planner::Planner;
 use self::planning::retries::ResourceRetries;
@@ -72,7 +74,7 @@ use crate::replica::Replica;
 use crate::store::Store;
 
 pub use local::host::Checkpoint;
-pub use task_link::TaskDelivery;
+pub use task_link::{LiveDrain, TaskDelivery};
 
 /// One member of a cluster. Each part keeps its fields private, and the node's methods coordinate the parts.
 pub struct Node {
@@ -86,6 +88,7 @@ pub struct Node {
     membership: Group,
     quorum: Quorum,
     down_evidence: DownEvidence,
+    doubted_hosts: DoubtedHosts,
 
     replica: Replicated,
     storage: Storage,
@@ -97,6 +100,7 @@ pub struct Node {
 
     fencer: Fencer,
     lease: LeaseLink,
+    slot_doubts: SlotDoubts,
     health: Health,
     local: Local,
     requests: Requests,
@@ -143,6 +147,7 @@ impl Node {
             membership: Group::default(),
             quorum: Quorum::new(),
             down_evidence: DownEvidence::default(),
+            doubted_hosts: DoubtedHosts::default(),
             replica: Replicated::new(replica),
             storage: Storage::new(store, recovered.damaged),
             stopwatches: Stopwatches::default(),
@@ -151,6 +156,7 @@ impl Node {
             retries: ResourceRetries::default(),
             fencer: Fencer::default(),
             lease: LeaseLink::default(),
+            slot_doubts: SlotDoubts::default(),
             health: Health::default(),
             local,
             requests: Requests::default(),
@@ -243,8 +249,10 @@ impl Node {
     /// Lets each module react to the current state. Runs after every input.
     fn step(&mut self) {
         self.step_alone();
+        self.step_slot_doubts();
         self.step_hello();
         self.step_disk();
+        self.step_doubted_hosts();
         self.step_lease();
         self.step_admission();
         self.step_local();
@@ -296,6 +304,7 @@ impl StateMachine for Node {
             Input::Starts { refused } => self.on_start_refusal(refused),
             Input::Health(samples) => self.health_sampled(&samples),
             Input::HalfHasQuorum(has_quorum) => self.set_half_has_quorum(has_quorum),
+            Input::LiveDrains(drains) => self.set_live_drains(drains),
             Input::Copies(result) => self.copy_result(result),
             Input::Removed(removed) => self.local.set_removed(removed),
             Input::FenceDevicesChecked { failures } => self.fencer.devices_checked(failures),
@@ -327,6 +336,7 @@ impl StateMachine for Node {
             self.copy_timeout(),
             self.link.timeout(self.now.monotonic_ms),
             self.hello_wait_timeout(),
+            self.slot_doubts_timeout(),
             self.damping_timeout(),
             self.pulse_timeout(),
             self.copies_timeout(),

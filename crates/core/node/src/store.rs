@@ -109,6 +109,7 @@ pub struct Store {
     alarms: Vec<Alarm>,
     fencings: Vec<FenceEntry>,
     clean_hosts: BTreeSet<HostId>,
+    doubted_slots: BTreeSet<HostId>,
     generation: u64,
     /// The newest generation that is known to be completely on disk.
     complete: Option<u64>,
@@ -153,6 +154,7 @@ impl Store {
             alarms: recovered.alarms.clone(),
             fencings: recovered.fencings.clone(),
             clean_hosts: recovered.clean_hosts.clone(),
+            doubted_slots: recovered.doubted_slots.clone(),
             generation,
             complete,
             kept: complete,
@@ -336,6 +338,7 @@ impl Store {
             alarms: self.alarms.clone(),
             fencings: self.fencings.clone(),
             clean_hosts: self.clean_hosts.clone(),
+            doubted_slots: self.doubted_slots.clone(),
             digest: digest.clone(),
             xml: state.to_xml(),
         };

@@ -12,4 +12,5 @@ pub(super) mod quorum;
 mod quorum_pauses;
 pub(super) mod recall;
 mod solo;
+pub(super) mod spared;
 mod view;

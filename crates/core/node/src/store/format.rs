@@ -37,6 +37,9 @@ pub(super) struct Snapshot {
     /// The other hosts that were shut down cleanly.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) clean_hosts: BTreeSet<HostId>,
+    /// The other hosts whose slots on the lease disk prove nothing.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) doubted_slots: BTreeSet<HostId>,
     pub(super) digest: String,
     pub(super) xml: String,
 }

@@ -1,4 +1,5 @@
-//! Stores alarms, fencings and the hosts that were shut down cleanly. They change rarely, so each change writes a new snapshot.
+//! Stores alarms, fencings, the hosts that were shut down cleanly and the doubted slots. They change rarely, so each change writes a
+//! new snapshot.
 
 use std::collections::BTreeSet;
 
@@ -30,6 +31,19 @@ impl Store {
     pub fn keep_clean_hosts<S: StoredState>(&mut self, hosts: BTreeSet<HostId>, state: &S) {
         if self.clean_hosts != hosts {
             self.clean_hosts = hosts;
+            self.write_records(state);
+        }
+    }
+
+    /// The other hosts whose slots on the lease disk prove nothing.
+    pub fn doubted_slots(&self) -> &BTreeSet<HostId> {
+        &self.doubted_slots
+    }
+
+    /// Stores the hosts whose slots are doubted, if they have changed.
+    pub fn keep_doubted_slots<S: StoredState>(&mut self, hosts: BTreeSet<HostId>, state: &S) {
+        if self.doubted_slots != hosts {
+            self.doubted_slots = hosts;
             self.write_records(state);
         }
     }

@@ -28,6 +28,8 @@ pub struct Recovered<S> {
     pub fencings: Vec<FenceEntry>,
     /// The other hosts that were shut down cleanly.
     pub clean_hosts: BTreeSet<HostId>,
+    /// The other hosts whose slots on the lease disk prove nothing.
+    pub doubted_slots: BTreeSet<HostId>,
     /// Whether a snapshot or a synced part of a log was unreadable, or a logged change did not apply. This host may then have lost
     /// changes that it had acknowledged. The torn end of a log does not set this.
     pub damaged: bool,
@@ -105,6 +107,7 @@ pub(super) fn read<S: StoredState>(
                     alarms: snapshot.alarms,
                     fencings: snapshot.fencings,
                     clean_hosts: snapshot.clean_hosts,
+                    doubted_slots: snapshot.doubted_slots,
                     damaged,
                     notes,
                 };
@@ -128,6 +131,7 @@ pub(super) fn read<S: StoredState>(
         alarms: Vec::new(),
         fencings: Vec::new(),
         clean_hosts: BTreeSet::new(),
+        doubted_slots: BTreeSet::new(),
         damaged,
         notes,
     };

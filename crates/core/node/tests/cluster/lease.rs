@@ -1,5 +1,6 @@
 //! The node's decisions about the lease on a shared disk, with scripted reports of the executors.
 
+mod doubts;
 mod survival;
 
 use hafen_api::lease::{

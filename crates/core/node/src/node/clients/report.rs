@@ -418,6 +418,7 @@ impl Node {
             lines.push(format!("the disk of {} does not take writes: {reason}", self.replica.uname(*host)));
         }
         lines.extend(self.majority_warning(advice_list));
+        lines.extend(self.doubted_host_warning(advice_list));
         lines.extend(self.host_warnings(advice_list));
         lines.extend(self.refusing_hosts());
         lines.extend(self.hosts_without_remotes());

@@ -70,8 +70,17 @@ impl LeaseLink {
         self.ordered.as_ref().is_some_and(|order| order.setup == Setup::Off)
     }
 
+    /// Whether the lease counts, and the executor holds none.
+    pub(crate) fn is_missing(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| report.counts && !report.own.state.is_held())
+    }
+
+    pub(crate) fn verdict(&self, id: &str) -> Option<Verdict> {
+        self.report.as_ref()?.verdicts.get(id).copied()
+    }
+
     fn watch_verdict(&self) -> Option<Verdict> {
-        self.report.as_ref()?.verdicts.get(self.watch.as_ref()?).copied()
+        self.verdict(self.watch.as_ref()?)
     }
 }
 
@@ -211,6 +220,7 @@ impl Node {
             proofs: watched
                 .map(|(id, (host, _))| (id, ProofRequest { host: host.0, kind: ProofKind::Watch }))
                 .into_iter()
+                .chain(self.watches_of_doubted_hosts())
                 .collect(),
             leave: None,
         }
@@ -219,9 +229,7 @@ impl Node {
     /// Treats this daemon like one that has just started, while it is one of two and has no lease. The other host can prove it off
     /// without resetting it, and commit changes alone.
     fn doubt_own_state(&mut self) {
-        let lacks_lease =
-            self.lease.report.as_ref().is_some_and(|report| report.counts && !report.own.state.is_held());
-        if lacks_lease
+        if self.lease.is_missing()
             && self.replica.configured.len() == 2
             && !self.majority_is_here()
             && !self.are_others_confirmed_off()
@@ -230,9 +238,15 @@ impl Node {
         }
     }
 
+    /// Whether an operator has confirmed that a host is off and stays off. One that boots could take this host's slot as proof.
+    pub(crate) fn stays_off(&self, host: HostId) -> bool {
+        let state = self.replica.hosts.get(&host).map(HostRecord::state);
+        state == Some(&HostState::Down { proof: Some(ProofLevel::Human) })
+            && self.quorum.given_up().contains(&host)
+    }
+
     fn are_others_confirmed_off(&self) -> bool {
-        self.other_hosts()
-            .all(|(_, record)| *record.state() == HostState::Down { proof: Some(ProofLevel::Human) })
+        self.other_hosts().all(|(host, _)| self.stays_off(host))
     }
 
     /// Lets one host of two start without the other, as after a power failure. The other must be silent, and have no newer
@@ -248,7 +262,8 @@ impl Node {
             && self.replica.configured.len() == 2
             && !self.is_lease_degraded();
         let other = self.other_hosts().map(|(host, _)| host).next();
-        let Some(other) = other.filter(|other| is_wanted && !self.membership.in_ring(*other)) else {
+        let is_watchable = |other: &HostId| !self.membership.in_ring(*other) && !self.is_slot_doubted(*other);
+        let Some(other) = other.filter(|other| is_wanted && is_watchable(other)) else {
             (self.lease.watch, self.lease.is_watch_done) = (None, false);
             return;
         };

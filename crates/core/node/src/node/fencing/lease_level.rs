@@ -34,7 +34,7 @@ impl Node {
         reported_by(record).filter(|lease| lease.activation == activation)
     }
 
-    fn holds_lease(&self, record: &HostRecord) -> bool {
+    pub(super) fn holds_lease(&self, record: &HostRecord) -> bool {
         is_member(record) && self.lease_of(record).is_some_and(|lease| lease.state.is_held())
     }
 
@@ -53,6 +53,13 @@ impl Node {
                 return Err(format!(
                     "does not count, because {uname} may have gone on without the lease disk"
                 ));
+            }
+            // A majority may have ended the lease, or moved it to another disk, and left silent slots behind.
+            if self.replica.configured.len() > 2 && !self.quorum.has_met_majority() {
+                return Err("counts only after a majority of the hosts has met".to_owned());
+            }
+            if self.is_slot_doubted(host) {
+                return Err(format!("does not count, because {uname} may run a release without it"));
             }
             let lease = self.lease_of(record).unwrap_or_default();
             let is_bound = lease.state.is_held() || lease.state == LeaseState::Resetting;
@@ -75,16 +82,18 @@ impl Node {
     }
 
     /// Whether a fencing that is at the lease must be called off. A host that has rejoined after a reboot, with a new lease, would
-    /// otherwise be reset again.
+    /// otherwise be reset again. One that has rejoined with an earlier release would count as off while it runs.
     #[must_use]
     pub fn is_lease_fencing_needless(&self, start: &FenceStart) -> bool {
         let has_rejoined =
             |record: &HostRecord| record.boot_id != start.target_boot && self.holds_lease(record);
-        self.is_fencing_needless(start) || self.replica.hosts.get(&start.target).is_some_and(has_rejoined)
+        self.is_fencing_needless(start)
+            || self.knows_no_lease(&start.target_uname)
+            || self.replica.hosts.get(&start.target).is_some_and(has_rejoined)
     }
 
     /// The state of a member whose executor refuses starts, because it has no lease.
-    fn lacks_lease(&self, record: &HostRecord) -> Option<LeaseState> {
+    pub(crate) fn lacks_lease(&self, record: &HostRecord) -> Option<LeaseState> {
         self.replica.properties().lease.as_ref().filter(|settings| settings.counts && is_member(record))?;
         self.lease_of(record).map(|lease| lease.state).filter(|state| !state.is_held())
     }

@@ -353,7 +353,8 @@ impl Node {
     pub(crate) fn would_strand(&self, stop: &Execute, plan: &Plan) -> Option<String> {
         let mut records = self.replica.hosts.values();
         let lost = records.find(|record| *record.state() == HostState::DaemonLost && record.outdated);
-        let away = lost.map(|record| record.uname.as_str()).or_else(|| Some(self.unknown_host()?.1))?;
+        let away = lost.map(|record| record.uname.as_str()).or_else(|| self.doubted_host());
+        let away = away.or_else(|| Some(self.unknown_host()?.1))?;
         let status = self.replica.node_entry(crate::replica::site_of(stop))?.status;
         let has_failed =
             status.resources.get(&stop.resource).is_some_and(|one| history::reported_failure(one).is_some());

@@ -9,6 +9,8 @@
 //! quorum device can vote for two partitions in turn, without either learning of the other. Each would fence only the hosts that
 //! it knows to be on.
 //!
+//! Nor is a daemon whose host has been without a lease, because fencing may have spared it ([`super::spared`]).
+//!
 //! Likewise, only a witness knows that a host which is new in Corosync's list has run nothing yet.
 //!
 //! With `no-quorum-policy=ignore` a minority acts too, so a daemon without quorum stays a witness until it meets a host that has
@@ -41,6 +43,10 @@ pub(crate) struct DownEvidence {
 impl DownEvidence {
     pub(super) fn had_quorum_at(&mut self, monotonic_ms: u64) {
         self.quorate_at = Some(monotonic_ms);
+    }
+
+    pub(super) fn forget_quorum(&mut self) {
+        self.quorate_at = None;
     }
 
     pub(crate) fn confirm_off(&mut self, host: HostId) {
@@ -76,13 +82,17 @@ impl Node {
         self.membership.phase == Phase::Synchronised && self.quorate() && is_known()
     }
 
-    /// The hosts that this member knows to run nothing.
+    /// The hosts that this member knows to run nothing, and the doubted ones, which are watched instead of fenced.
     pub(super) fn still_off(&self) -> BTreeSet<HostId> {
         let is_witness = self.is_witness();
         let off =
             self.replica.hosts.iter().filter(|(_, record)| matches!(record.state(), HostState::Down { .. }));
         off.map(|(&host, _)| host)
-            .filter(|host| is_witness || self.down_evidence.confirmed_off.contains(host))
+            .filter(|host| {
+                is_witness
+                    || self.down_evidence.confirmed_off.contains(host)
+                    || self.doubted_hosts.contains(*host)
+            })
             .collect()
     }
 
@@ -120,7 +130,7 @@ impl Node {
     /// Handles hosts that were off and have a daemon in the new view. Those without a witness until now may run anything, and are
     /// marked as outdated.
     pub(super) fn meet_hosts_that_were_off(&mut self, in_order: InOrder, view: &View) {
-        let still_off = self.still_off();
+        let still_off = &self.still_off() - &self.doubted_hosts.hosts();
         for (host, record) in
             self.replica.change(in_order).hosts.iter_mut().filter(|(host, _)| view.members.contains_key(host))
         {

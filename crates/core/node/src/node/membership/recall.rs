@@ -29,6 +29,9 @@ pub struct HostsOff {
     /// The hosts that an operator has given up with `proceed-without`.
     #[serde(default)]
     gone_for_good: BTreeSet<HostId>,
+    /// The hosts that may have gone on while this one had no lease.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    doubted: BTreeSet<HostId>,
 }
 
 impl Node {
@@ -58,6 +61,7 @@ impl Node {
             met_majority: self.quorum.has_met_majority(),
             version: self.replica.version(),
             gone_for_good: self.quorum.given_up().clone(),
+            doubted: self.doubted_hosts.hosts(),
         })
     }
 
@@ -70,6 +74,7 @@ impl Node {
             }
         }
         self.quorum.give_up(known.gone_for_good);
+        self.doubt_hosts(known.doubted);
         self.down_evidence.had_quorum_at(self.now.monotonic_ms);
         // Another daemon of this ring may have acknowledged a change meanwhile.
         if known.met_majority && view.hosts.len() == 1 && self.replica.version() >= known.version {

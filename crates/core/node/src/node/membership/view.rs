@@ -47,6 +47,7 @@ impl Node {
         self.note_interruption();
         self.keep_undelivered_commands(in_order);
         self.withdraw_unacknowledged();
+        self.doubt_after_ring_change(&view);
         self.recall_hosts_off(in_order, &view);
         self.meet_hosts_that_were_off(in_order, &view);
         let lost = self.lost_from(&view);
@@ -65,6 +66,7 @@ impl Node {
         self.local.view_changed();
         self.lease.view_changed();
         self.requests.view_changed();
+        self.doubt_slots_of_newcomers();
         self.send_hello_if_ready();
     }
 
@@ -145,13 +147,16 @@ impl Node {
     /// Sends the hello once per view, as soon as the executor has reported what runs here.
     pub(crate) fn send_hello_if_ready(&mut self) {
         let me = self.me();
-        if self.membership.phase != Phase::AwaitingHellos || !self.local.take_hello_due() {
+        let is_ready = self.membership.phase == Phase::AwaitingHellos && !self.slot_doubts.holds_hello_back();
+        if !is_ready || !self.local.take_hello_due() {
             return;
         }
         let mut status =
             self.replica.hosts.get(&me.host).map(|record| record.status.clone()).unwrap_or_default();
         // Pacemaker's controller sets this too. Tools use it to show which versions a cluster mixes.
         status.attributes.insert("#feature-set".to_string(), FEATURE_SET.to_string());
+        self.report_doubted_slots(&mut status);
+        self.report_doubted_hosts(&mut status);
         let hello = Hello {
             protocol: PROTOCOL_VERSION,
             uname: self.identity.uname.clone(),
@@ -313,6 +318,7 @@ impl Node {
         self.replica.change(in_order).doubt_disputed_remotes();
         self.replica.change(in_order).doubt_remote_histories();
         self.drop_settled_doubts();
+        self.merge_doubted_hosts();
         self.resume_waiting();
         self.local.mark_dirty();
         let reported_failed = self.membership.failed_disks.contains_key(&self.me().host);

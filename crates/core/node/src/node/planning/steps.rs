@@ -115,7 +115,11 @@ impl Node {
             return true;
         }
         let is_sent = match command {
-            Command::Execute(order) if let Some(why) = self.would_strand(&order, driver.plan()) => {
+            Command::Execute(order)
+                if let Some(why) = self
+                    .would_strand(&order, driver.plan())
+                    .or_else(|| self.doubted_host_forbids(&order)) =>
+            {
                 driver.given_up(&order.transition_key, why);
                 true
             }

@@ -108,6 +108,10 @@ impl Storage {
         self.store.keep_clean_hosts(hosts, cib);
     }
 
+    pub(crate) fn keep_doubted_slots(&mut self, hosts: BTreeSet<HostId>, cib: &Cib) {
+        self.store.keep_doubted_slots(hosts, cib);
+    }
+
     /// Emits the effects that are due.
     pub(crate) fn write(&mut self, now: Now, cib: &Cib, outputs: &mut VecDeque<Output>) {
         self.store.handle_timeout(now, cib);

@@ -13,7 +13,7 @@ fn report_disk(world: &mut World, host: u32, disk: DiskState) {
     report(world, host, LeaseState::Held, |report| report.own.disk = disk);
 }
 
-fn three_active() -> World {
+pub(super) fn three_active() -> World {
     let mut world = World::new(3, &with_lease());
     world.until("the lease starts", |world| settled(world, 1) && world.leases.len() == 3);
     [1, 2, 3, 1, 2, 3].into_iter().for_each(|host| report_disk(&mut world, host, DiskState::Working));
