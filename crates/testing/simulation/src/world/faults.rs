@@ -338,6 +338,8 @@ impl World {
         self.network(NetworkInput::HealAll);
         self.find_device_server();
         self.end_maintenance();
+        let now_ms = self.now_ms();
+        self.lease.end_losses(now_ms);
         let ids: Vec<HostId> = self.hosts.keys().copied().collect();
         for id in ids {
             let Some(host) = self.hosts.get_mut(&id) else { continue };

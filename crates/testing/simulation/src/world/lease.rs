@@ -21,7 +21,10 @@ use crate::seed::Kind;
 const ROUND_MS: Bounds = bounds(1, 40);
 const PACKET_MS: Bounds = bounds(1, 20);
 const FAULT_EVERY_MS: Bounds = bounds(20_000, 200_000);
-const OUTAGE_MS: Bounds = bounds(2_000, 90_000);
+const OUTAGE_MAXIMUM_MS: u64 = 90_000;
+const OUTAGE_MS: Bounds = bounds(2_000, OUTAGE_MAXIMUM_MS);
+/// A host may lose the disk for this many times as long. It then boots, and is cut off, without a lease.
+const LOSS_FACTOR: u64 = 10;
 /// The longest lease that the administrator sets.
 const LEASE_MAXIMUM_MS: u64 = 45_000;
 
@@ -54,6 +57,13 @@ impl LeaseDisks {
     pub(super) fn new(options: &Options) -> Self {
         let rng = SeededRng::new(options.run_seed(), "lease disk");
         Self { slots: BTreeMap::new(), outages: BTreeMap::new(), executors: BTreeMap::new(), rng }
+    }
+
+    /// Ends the losses of the disk no later than any other outage.
+    pub(super) fn end_losses(&mut self, now_ms: u64) {
+        for outage in self.outages.values_mut() {
+            outage.until_ms = outage.until_ms.min(now_ms + OUTAGE_MAXIMUM_MS);
+        }
     }
 
     pub(super) fn executor_started(&mut self, id: HostId) {
@@ -122,7 +132,7 @@ impl World {
             return;
         }
         let outage = self.lease.outages.get(&id).copied().unwrap_or_default();
-        let left_ms = outage.until_ms.saturating_sub(self.now_ms());
+        let left_ms = outage.until_ms.saturating_sub(self.now_ms()).min(OUTAGE_MAXIMUM_MS);
         if left_ms > 0 && !outage.fails {
             return self.after_ms(left_ms, ScheduledEvent::Lease(LeaseEvent::RoundEnds(id, executor, round)));
         }
@@ -174,7 +184,8 @@ impl World {
 
     fn lease_disk_fails(&mut self, victim: HostId) {
         let (is_for_all, fails) = (self.lease.rng.chance(500), self.lease.rng.chance(400));
-        let lasts_ms = self.lease.rng.within(OUTAGE_MS);
+        let factor = if fails && !is_for_all { LOSS_FACTOR } else { 1 };
+        let lasts_ms = self.lease.rng.within(OUTAGE_MS) * factor;
         let outage = Outage { until_ms: self.now_ms() + lasts_ms, fails };
         for id in self.hosts.keys().filter(|id| is_for_all || **id == victim) {
             let known = self.lease.outages.entry(*id).or_default();
