@@ -85,20 +85,24 @@ impl Node {
         self.lease.survival.is_degraded_on_both
             && self.replica.configured.len() == 2
             && self.other_hosts().all(has_ended)
+            && self.fences_by_power()
     }
 
-    /// Returns the next stage of a lease that counts, if it must change. Without a fence device, `Degraded` would only keep one
+    /// Whether there is a fence device, and none that only withdraws access. The daemon would outlive that, and rely on the lease.
+    fn fences_by_power(&self) -> bool {
+        let devices = || self.replica.cib().fencing_devices();
+        devices().any(|device| device.is_enabled() && !device.is_watchdog())
+            && !devices().any(|device| device.provides_unfencing())
+    }
+
+    /// Returns the next stage of a lease that counts, if it must change. Without a power switch, `Degraded` would only keep one
     /// host from starting after a power failure.
     pub(super) fn stage_after(&self, stage: LeaseActivation) -> Option<LeaseActivation> {
         let lacks_disk =
             |record: &HostRecord| *record.state() == HostState::Member && self.lives_on_answers(record);
         let is_degraded = self.replica.configured.len() == 2
             && self.replica.hosts.values().any(lacks_disk)
-            && self
-                .replica
-                .cib()
-                .fencing_devices()
-                .any(|device| device.is_enabled() && !device.is_watchdog());
+            && self.fences_by_power();
         match (stage, is_degraded) {
             (LeaseActivation::Active(number) | LeaseActivation::Recovering(number), true) => {
                 Some(LeaseActivation::Degraded(number))

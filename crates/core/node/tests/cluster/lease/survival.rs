@@ -1,7 +1,7 @@
 //! A host that loses both the lease disk and its peers, and must not be reset.
 
-use hafen_api::Request;
 use hafen_api::lease::{DiskState, LeaseState, Setup};
+use hafen_api::{Edit, Request};
 use hafen_cib::views::LeaseActivation;
 use hafen_protocol::HostId;
 
@@ -74,6 +74,18 @@ fn the_survivor_stays_bound_while_the_other_host_could_take_over() {
         report_disk(world, 1, DiskState::Working);
         assert_eq!(activation(world, 2), before);
     });
+}
+
+#[test]
+fn a_device_that_only_withdraws_access_frees_no_survivor() {
+    let mut world = active();
+    world.fencing_hangs = true;
+    let (resource, name, value) = ("switch".into(), "provides".into(), Some("unfencing".to_owned()));
+    let edits = vec![Edit::ResourceMeta { resource, name, value }];
+    world.ask(1, Request::Change { edits, without_quorum: false, origin: "a test".into(), written: None });
+    world.pass(1_000);
+    report_disk(&mut world, 1, DiskState::Stalled);
+    assert!(matches!(activation(&world, 1), Some(LeaseActivation::Active(_))), "{}", world.story());
 }
 
 #[test]
