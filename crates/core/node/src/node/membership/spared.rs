@@ -129,6 +129,10 @@ impl Node {
         let is_apart = here * 2 <= configured && (configured == 2 || !self.quorate());
         if is_apart && self.may_be_spared() {
             self.doubt_all_hosts_off();
+            // An idle host may give its lease up, and take it again, between two changes of the ring.
+            if configured > 2 && self.hosts_that_may_return().next().is_some() {
+                self.quorum.forget_majority();
+            }
         }
     }
 

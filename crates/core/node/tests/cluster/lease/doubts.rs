@@ -122,6 +122,21 @@ fn a_daemon_that_may_have_missed_the_end_of_the_lease_does_not_fence_by_it() {
 }
 
 #[test]
+fn a_host_that_gave_its_lease_up_may_have_missed_the_end_of_the_lease() {
+    let mut world = three_active();
+    world.fencing_hangs = true;
+    (2..=3).for_each(|host| world.power_off(HostId(host)));
+    world.until("host1 is idle", |world| order(world, 1).without_quorum && order(world, 1).runs_nothing);
+    report(&mut world, 1, LeaseState::NoDisk, |_| ());
+    report(&mut world, 1, LeaseState::Held, |_| ());
+    (2..=3).for_each(|host| world.sequencer(Input::HostUp(HostId(host))));
+    world.until("host1 has quorum", |world| world.node(1).quorate());
+    world.pass(30_000);
+    let devices = levels(world, "reboot");
+    assert!(!devices.is_empty() && devices.iter().all(|device| device == "switch"), "{devices:?}");
+}
+
+#[test]
 fn a_commit_without_the_lease_disk_needs_the_promise_that_the_other_host_stays_off() {
     let mut world = active();
     world.fencing_hangs = true;
