@@ -82,16 +82,16 @@ impl Node {
         self.membership.phase == Phase::Synchronised && self.quorate() && is_known()
     }
 
-    /// The hosts that this member knows to run nothing, and the doubted ones, which are watched instead of fenced.
+    /// The hosts that this member knows to run nothing, and the doubted ones that are watched instead of fenced.
     pub(super) fn still_off(&self) -> BTreeSet<HostId> {
         let is_witness = self.is_witness();
         let off =
             self.replica.hosts.iter().filter(|(_, record)| matches!(record.state(), HostState::Down { .. }));
         off.map(|(&host, _)| host)
             .filter(|host| {
-                is_witness
-                    || self.down_evidence.confirmed_off.contains(host)
-                    || self.doubted_hosts.contains(*host)
+                let stays_down =
+                    if self.doubted_hosts.contains(*host) { self.prefers_watch() } else { is_witness };
+                stays_down || self.down_evidence.confirmed_off.contains(host)
             })
             .collect()
     }

@@ -5,7 +5,8 @@
 //!
 //! So such a daemon doubts the hosts that it counts as off, unless it stays in one ring with a majority. Hellos carry the doubts.
 //! Unless another witness has none, the coordinator starts nothing until it has watched their slots. That proves them off as a
-//! fencing would, but does not switch on or reset a host that was shut down.
+//! fencing would, but does not switch on or reset a host that was shut down. A watch needs a lease, so a majority fences the
+//! hosts that only members without one count as off.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -86,6 +87,13 @@ impl Node {
                 self.quorum.forget_majority();
             }
         }
+    }
+
+    /// Whether this member's doubts are left to a watch. If no member has a lease, it starts again with a new activation, in which
+    /// an absent host has no slot. The watch would then never end.
+    pub(super) fn prefers_watch(&self) -> bool {
+        let counts = self.replica.properties().lease.as_ref().is_some_and(|settings| settings.counts);
+        counts && !self.may_be_spared() || !self.majority_is_here()
     }
 
     pub(super) fn report_doubted_hosts(&self, status: &mut HostStatus) {

@@ -110,6 +110,25 @@ fn a_host_that_was_off_is_watched_if_its_only_witness_was_cut_off_without_a_leas
 }
 
 #[test]
+fn a_majority_without_a_lease_fences_the_host_that_it_cannot_watch() {
+    let mut world = three_active();
+    world.power_off(HostId(3));
+    world.until("host3 is fenced", |world| {
+        settled(world, 1) && !world.node(1).replica().fence_history.is_empty()
+    });
+    world.power_off(HostId(2));
+    world.until("host1 is idle", |world| order(world, 1).without_quorum && order(world, 1).runs_nothing);
+    report(&mut world, 1, LeaseState::NoDisk, |_| ());
+    world.boot(HostId(2));
+    world.until("they have met", |world| all_synchronised(world, &[1, 2]));
+    report(&mut world, 2, LeaseState::NoDisk, |_| ());
+    world.until("vm1 runs", |world| !running_on(world, "vm1").is_empty());
+    let history = &world.node(1).replica().fence_history;
+    let fencings = history.iter().filter(|entry| entry.start.target == HostId(3)).count();
+    assert_eq!(fencings, 2, "{}", world.story());
+}
+
+#[test]
 fn a_daemon_that_may_have_missed_the_end_of_the_lease_does_not_fence_by_it() {
     let mut world = three_active();
     (1..=3).for_each(|host| world.power_off(HostId(host)));
