@@ -8,6 +8,7 @@ use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
 
 use hafen_sys::Deadline;
+use rustix::io::Errno;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
 
 use crate::inspect;
@@ -20,12 +21,19 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 const READ_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Loads the kernel's SCTP, as the DLM does. Returns whether it is available. Without it, this host answers no test.
-pub fn load() -> bool {
-    let opens = || {
-        socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, Some(ipproto::SCTP))
-            .is_ok()
-    };
-    opens() || (inspect::output("modprobe sctp").is_some() && opens())
+///
+/// # Errors
+/// If a socket fails for another reason, such as a security policy. That shows nothing about the kernel's own sockets.
+pub fn load() -> io::Result<bool> {
+    Ok(opens_socket()? || (inspect::output("modprobe sctp").is_some() && opens_socket()?))
+}
+
+fn opens_socket() -> io::Result<bool> {
+    match socket_with(AddressFamily::INET, SocketType::STREAM, SocketFlags::CLOEXEC, Some(ipproto::SCTP)) {
+        Ok(_) => Ok(true),
+        Err(error) if [Errno::PROTONOSUPPORT, Errno::SOCKTNOSUPPORT].contains(&error) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn crc32c(bytes: &[u8]) -> u32 {

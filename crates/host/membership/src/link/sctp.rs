@@ -1,17 +1,21 @@
 //! Tests that SCTP passes between the hosts. The DLM needs it with several links, and without it waits forever for its connections.
+//!
+//! Silence can have other causes, and a test that cannot decide must block nothing. So each host also tests its own addresses, and
+//! silence counts only between hosts that have answered themselves.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::thread;
 
-use hafen_peer::calls::ProbeSctp;
+use hafen_peer::calls::{GetLinkStates, ProbeSctp};
 use hafen_peer::request::links::SctpProbe;
 use hafen_system::corosync_conf::{CorosyncConf, FallbackKind, NodeEntry};
+use hafen_system::corosync_links::LinkState;
 use hafen_system::network::resolve;
 use hafen_system::{Host, HostError, sctp};
 
 use super::dlm::answers;
-use super::is_dlm;
+use super::{is_dlm, states};
 use crate::running;
 
 const DLM_PORT: u16 = 21064;
@@ -52,7 +56,7 @@ pub fn probe(host: &Host, call: ProbeSctp) -> Result<SctpProbe, HostError> {
     if !host.paths.at("/usr/sbin/dlm_controld").exists() {
         return Ok(SctpProbe::NoDlm);
     }
-    if !sctp::load() {
+    if !sctp::load().map_err(HostError::system("open", "an SCTP socket"))? {
         return Ok(SctpProbe::NoModule);
     }
     thread::scope(|scope| {
@@ -94,14 +98,19 @@ fn find_faults(
             targets.extend(resolved.first().map(|found| (found.ip(), (&node.name, *link))));
         }
     }
+    let results = ask(targets.keys().copied().collect());
+    targets.retain(|address, (owner, _)| {
+        matches!(results.get(owner.as_str()), Some(SctpProbe::Unanswered(silent)) if !silent.contains(address))
+    });
     let mut found = Vec::new();
-    for (from, result) in ask(targets.keys().copied().collect()) {
+    for (from, result) in results {
         match result {
             SctpProbe::NoDlm => {}
             SctpProbe::NoModule => found.push(SctpFault::NoModule { host: from }),
             SctpProbe::Unanswered(silent) => {
+                let can_test = targets.values().any(|(owner, _)| **owner == from);
                 for (to, link) in silent.iter().filter_map(|address| targets.get(address).copied()) {
-                    if *to != from {
+                    if can_test {
                         found.push(SctpFault::Blocked { from: from.clone(), to: to.clone(), link });
                     }
                 }
@@ -111,10 +120,22 @@ fn find_faults(
     found
 }
 
+/// Whether Corosync has no connection there either. `seen` has the links of each host.
+fn is_down(fault: &SctpFault, conf: &CorosyncConf, seen: &BTreeMap<String, Vec<LinkState>>) -> bool {
+    let SctpFault::Blocked { from, to, link } = fault else { return false };
+    let id = conf.node(to).map(|node| node.id);
+    seen.get(from).into_iter().flatten().any(|one| Some(one.to) == id && one.link == *link && !one.connected)
+}
+
 fn require(host: &Host, conf: &CorosyncConf, links: &[u8]) -> Result<(), HostError> {
     let (mut nodes, off) = (conf.nodes(), running::off(host));
     nodes.retain(|node| !off.contains(&node.name));
-    match faults(host, &nodes, links).first().map(SctpFault::texts) {
+    let found = faults(host, &nodes, links);
+    if found.is_empty() {
+        return Ok(());
+    }
+    let seen = answers(host, &nodes, GetLinkStates {}, states);
+    match found.iter().find(|fault| !is_down(fault, conf, &seen)).map(SctpFault::texts) {
         Some((what, hint)) => Err(HostError::state(what, hint)),
         None => Ok(()),
     }
@@ -145,7 +166,7 @@ pub(super) fn require_for_link(
 /// Checks that a DLM could connect the hosts, unless the cluster has one already.
 ///
 /// # Errors
-/// If it would use SCTP, and that does not pass on every link.
+/// If it would use SCTP, and that does not pass on a link that is up.
 pub fn require_for_new_dlm(host: &Host) -> Result<(), HostError> {
     let conf = host.corosync_conf()?;
     if !conf.dlm_uses_sctp() || has_dlm(host) {
@@ -156,7 +177,7 @@ pub fn require_for_new_dlm(host: &Host) -> Result<(), HostError> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::conf;
+    use super::super::tests::{conf, connected};
     use super::*;
 
     /// Returns the faults if only `open` addresses answer a, and b always gives this reply.
@@ -170,10 +191,20 @@ mod tests {
     #[test]
     fn a_blocked_link_and_a_missing_module_are_distinguished() {
         let well = SctpProbe::Unanswered(Vec::new());
-        assert!(found(&[0], &["10.0.0.2"], &well).is_empty());
+        assert!(found(&[0], &["10.0.0.1", "10.0.0.2"], &well).is_empty());
         let blocked = SctpFault::Blocked { from: "a".to_owned(), to: "b".to_owned(), link: 6 };
-        assert_eq!(found(&[0, 6], &["10.0.0.2"], &well), [blocked]);
+        assert_eq!(found(&[0, 6], &["10.0.0.1", "10.0.0.2"], &well), [blocked]);
         assert_eq!(found(&[0], &[], &SctpProbe::NoModule), [SctpFault::NoModule { host: "b".to_owned() }]);
         assert!(found(&[0], &[], &SctpProbe::NoDlm).is_empty());
+    }
+
+    #[test]
+    fn silence_that_can_have_another_cause_blocks_nothing() {
+        assert!(found(&[0], &[], &SctpProbe::Unanswered(Vec::new())).is_empty(), "a does not hear itself");
+        let own = SctpProbe::Unanswered(vec!["10.0.0.2".parse().expect("an address")]);
+        assert!(found(&[0], &["10.0.0.1"], &own).is_empty(), "b does not answer itself");
+        let seen = BTreeMap::from([("a".to_owned(), connected(2, &[0]))]);
+        let blocked = |link| SctpFault::Blocked { from: "a".to_owned(), to: "b".to_owned(), link };
+        assert_eq!([0, 6].map(|link| is_down(&blocked(link), &conf(), &seen)), [false, true]);
     }
 }

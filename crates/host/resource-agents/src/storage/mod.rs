@@ -287,7 +287,7 @@ impl Tools {
             let conf = self.settled_conf(&paths)?;
             let protocol = if conf.dlm_uses_sctp() { "sctp" } else { "tcp" };
             // Fallback links often have such addresses. The DLM also works without them, so a failure is ignored.
-            if !conf.fallback_links().is_empty() && hafen_system::sctp::load() {
+            if !conf.fallback_links().is_empty() && hafen_system::sctp::load().unwrap_or(true) {
                 let _ = fs::write(SCTP_SCOPE_POLICY, "0");
             }
             // Hafen itself fences the hosts that it has not seen since the start.
