@@ -56,6 +56,7 @@ impl<'a> Cluster<'a> {
             let leaves = known.running_on.iter().any(|node| is_avoided(self, *node));
             let stickiness = if leaves { known.stickiness.max(0) } else { 0 };
             let amount = PREFERRED_SCORE.saturating_add(stickiness).min(INFINITY - 1);
+            self.note_not_avoided(resource, amount);
             for node in self.node_indices() {
                 let weight = &self.rsc(resource).placing.allowed[node.at()];
                 if weight.present && weight.score >= 0 && !is_avoided(self, node) {

@@ -67,6 +67,11 @@ impl<'a> Cluster<'a> {
         self.assignment.0.spare_tables.push(before);
     }
 
+    /// Records the score that a resource has got on the nodes that it does not avoid.
+    pub(crate) fn note_not_avoided(&mut self, resource: ResourceId, amount: i32) {
+        self.placing_mut(resource).not_avoided_score = amount;
+    }
+
     /// Returns a resource's scores, merged with the preferences of the resources that it is colocated with.
     pub(crate) fn scores_with_preferences(&mut self, resource: ResourceId, side: Side) -> Vec<Weight> {
         let merge_options = MergeOptions { owner: None, side, cautious: false, nonnegative: false };
@@ -207,6 +212,9 @@ impl<'a> Cluster<'a> {
         let particular = self.particular_preferences(source, via.colocation, merge_options.owner);
         // Most colocations are mandatory, and pass on the whole score.
         let whole = (via.factor - 1.0).abs() < f32::EPSILON;
+        // Only a resource that must run with `source` shares its avoidance. An anti-colocation would push it to the avoided node.
+        let is_shared = whole && self.colocations[via.colocation].score > 0;
+        let private = if is_shared { 0 } else { self.rsc(source).placing.not_avoided_score };
         let table = &self.resources[source.0 as usize].placing.allowed;
         for (((weight, own), node), at) in work.iter_mut().zip(table).zip(&self.nodes).zip(0..) {
             if !weight.present || weight.score == CUT {
@@ -216,6 +224,8 @@ impl<'a> Cluster<'a> {
                 None => own_preference(own, node),
                 Some(preferences) => preferences[at as usize],
             };
+            let preference =
+                if (private..INFINITY).contains(&preference) { preference - private } else { preference };
             // In an anti-colocation, the dependent's negative score for a node does not attract the primary to that node. The
             // exception is a dependent with only one allowed node, if the score outweighs the primary's stickiness.
             let moves = only_place && influence && stickiness < -preference;

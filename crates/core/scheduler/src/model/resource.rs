@@ -40,6 +40,8 @@ pub struct Placing {
     pub assigned_score: i32,
     /// Set while its colocation preferences are being merged, to prevent endless recursion.
     pub(crate) merged: bool,
+    /// The score that a correction has added on the nodes that it does not avoid.
+    pub(crate) not_avoided_score: i32,
     /// An instance's promotion score, from its agent, constraints and colocations.
     pub(crate) promotion_priority: i32,
     /// Sort key that ranks an instance among the candidates for promotion.

@@ -1,5 +1,6 @@
 //! VMs migrate off a host whose bridge fails. They are never stopped for it, and do not go back and forth.
 
+use hafen_api::Edit;
 use hafen_api::health::{BridgeSample, BridgeState, Obstacle, Response, Uplink};
 
 use super::{Site, WORKING};
@@ -175,4 +176,20 @@ fn a_host_with_a_failed_bridge_still_takes_vms_if_no_other_can() {
     site.until(20, |site| site.host_of("mail") == 1);
     site.world.power_off(hafen_protocol::HostId(1));
     site.until(40, |site| ["db", "web", "mail"].map(|vm| site.host_of(vm)) == [2; 3]);
+}
+
+#[test]
+fn vms_that_avoid_a_host_do_not_push_one_there_that_they_must_not_run_with() {
+    let mut site = Site::new(3);
+    let home = r#"<rsc_location id="web-at" rsc="web" node="host2" score="100"/>"#.to_owned();
+    let apart =
+        |vm| format!(r#"<rsc_colocation id="{vm}-apart" rsc="{vm}" with-rsc="db" score="-INFINITY"/>"#);
+    for xml in [home, apart("web"), apart("mail")] {
+        site.change(Edit::Put { section: "constraints".into(), xml });
+    }
+    site.pass(5);
+    site.world.ran.clear();
+    site.bridges.insert(3, NO_CARRIER);
+    site.pass(20);
+    site.assert_nothing_done();
 }
