@@ -5,6 +5,7 @@
 mod evidence;
 mod moves;
 mod network;
+mod recovering;
 mod shield;
 mod situation;
 mod storage;
@@ -35,6 +36,7 @@ impl Policy {
         decision.directives.extend(moves::directives(&network::avoided(situation), AvoidReason::Network));
         storage::decide(situation, &self.shield, trials, &mut decision);
         network::decide(situation, trials, &mut decision);
+        recovering::decide(situation, trials, &mut decision);
         // With an older release, plans must not depend on which host coordinates.
         if situation.must_stop || situation.members().any(|(_, facts)| !facts.has_probes) {
             return Decision { status: decision.status, ..Decision::default() };

@@ -34,6 +34,8 @@ pub struct StorageReading {
     pub may_be_older: bool,
     /// Whether it fails, or has failed so lately that operations may still fail from that.
     pub is_troubled: bool,
+    /// Whether its last fault has ended too lately to trust it.
+    pub is_recovering: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }
@@ -58,7 +60,7 @@ pub struct BridgeReading {
 impl HealthReport {
     /// Whether both differ at most in their durations.
     pub fn has_same_states(&self, other: &Self) -> bool {
-        let storage = |one: &StorageReading| (one.state, one.is_troubled);
+        let storage = |one: &StorageReading| (one.state, one.is_troubled, one.is_recovering);
         let bridge = |one: &BridgeReading| {
             (one.state, one.is_distrusted, one.sends_frames, one.hears_hosts, one.hears_gateway)
         };
@@ -71,7 +73,7 @@ impl HealthReport {
 
     /// Whether anything fails, or has failed lately.
     pub fn has_trouble(&self) -> bool {
-        self.storage.values().any(|one| one.is_troubled)
+        self.storage.values().any(|one| one.is_troubled || one.is_recovering)
             || self.bridges.values().any(|one| one.state.is_fault() || one.is_distrusted)
     }
 }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::timings::{BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS, FIRST_RESULTS_MS, STORAGE_SETTLES_MS};
+use crate::timings::{
+    BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS, FIRST_RESULTS_MS, STORAGE_SETTLES_MS,
+    STORAGE_TRUSTED_AFTER_MS,
+};
 use crate::{
     BridgeReading, BridgeSample, BridgeState, HEARD_FOR_MS, HealthReport, Inventory, SILENT_AFTER_MS,
     Samples, StorageReading, StorageState, Uplink,
@@ -189,6 +192,7 @@ impl Tracker {
             failing_ms,
             may_be_older,
             is_troubled,
+            is_recovering: !state.is_fault() && timeline.has_failed_within(STORAGE_TRUSTED_AFTER_MS, now_ms),
             detail: detail.unwrap_or_default(),
         }
     }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::situation::{AvoidReason, Directive, Trials};
 
 /// Limit of trial plans for one set of moves. Each drops the moves that would do harm.
-const ROUNDS_MAXIMUM: usize = 3;
+pub(super) const ROUNDS_MAXIMUM: usize = 3;
 
 /// The hosts that each VM must leave or keep off.
 pub(super) type Moves = BTreeMap<String, BTreeSet<String>>;

@@ -129,15 +129,18 @@ pub enum AvoidReason {
     Network,
     /// The host has lost storage, and may be fenced.
     Storage,
+    /// Its storage has failed there lately.
+    Recovering,
 }
 
-/// The migrations and stops of a plan.
+/// The migrations, stops and starts of a plan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TrialPlan {
     /// The target of each live migration.
     pub migrations: BTreeMap<String, String>,
     /// The resources that it stops or demotes otherwise, or may have to.
     pub stops: BTreeSet<String>,
+    pub starts: BTreeSet<String>,
 }
 
 /// The questions that the policy puts to the scheduler and to fencing before it acts.

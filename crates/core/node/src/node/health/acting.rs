@@ -169,6 +169,11 @@ impl Node {
 
     /// Returns the plan from `schedule`, changed so that no preference, ban or frozen VM stops a healthy resource.
     pub(crate) fn plan_without_harm(&mut self, schedule: impl Fn(&Node) -> Planned) -> Planned {
+        // An old trial may lack a move that this plan would make to storage that has only just returned.
+        let reports = self.health.peers.values().filter_map(|peer| peer.report.as_ref());
+        if reports.flat_map(|(report, _)| report.storage.values()).any(|one| one.is_recovering) {
+            self.health.trials = TrialResults::default();
+        }
         self.decide_on_health();
         let all = self.health.decision.directives.clone();
         let mut planned = schedule(self);

@@ -50,6 +50,9 @@ pub(super) fn correction(directive: &Directive) -> Correction {
         Directive::Avoid { vm, host, reason: AvoidReason::Storage } => {
             (vm, host, CorrectionEffect::Avoid, format!("avoids {host}, which has lost storage"))
         }
+        Directive::Avoid { vm, host, reason: AvoidReason::Recovering } => {
+            (vm, host, CorrectionEffect::Avoid, format!("avoids {host}, where its storage has failed lately"))
+        }
         Directive::Freeze { vm, host } => (
             vm,
             host,
@@ -70,7 +73,7 @@ pub(super) fn correction(directive: &Directive) -> Correction {
     Correction { host: Some(host.clone()), ..Correction::new(resource, effect, text) }
 }
 
-/// Returns the migrations of a plan, and the resources that it interrupts.
+/// Returns the migrations of a plan, and the resources that it interrupts or starts.
 pub(super) fn outcome(plan: &Plan) -> TrialPlan {
     let (mut found, mut migrating) = (TrialPlan::default(), BTreeSet::new());
     for action in &plan.actions {
@@ -80,6 +83,7 @@ pub(super) fn outcome(plan: &Plan) -> TrialPlan {
         }
         match task {
             OperationName::Stop | OperationName::Demote => found.stops.insert(resource.id.clone()),
+            OperationName::Start => found.starts.insert(resource.id.clone()),
             OperationName::MigrateTo | OperationName::MigrateFrom => migrating.insert(&resource.id),
             _ => false,
         };

@@ -50,7 +50,25 @@ fn the_other_vms_migrate_then_the_host_is_fenced_and_takes_no_vm_of_that_storage
     assert_eq!((site.host_of("web"), site.count("migrate_to db")), (1, 0), "{}", site.world.story());
     assert_eq!(site.storage_response(), Response::Avoided);
     site.restore(1);
-    site.until(10, |site| site.host_of("db") == 1);
+    assert!(site.until(320, |site| site.host_of("db") == 1) >= 290, "{}", site.world.story());
+}
+
+#[test]
+fn a_running_vm_keeps_off_storage_that_flaps_but_a_failover_does_not_wait() {
+    let mut site =
+        Site::with(3, "", r#"<rsc_location id="not-1" rsc="mail" node="host1" score="-INFINITY"/>"#);
+    site.stall(&[3]);
+    let xml = r#"<rsc_location id="db-at" rsc="db" node="host3" score="100"/>"#.to_owned();
+    site.change(Edit::Put { section: "constraints".into(), xml });
+    for _ in 0..3 {
+        site.stall(&[3]);
+        site.restore(3);
+        site.pass(20);
+    }
+    site.assert_nothing_done();
+    site.world.power_off(HostId(2));
+    site.until(30, |site| site.host_of("mail") == 3);
+    assert_eq!(site.host_of("db"), 1, "{}", site.world.story());
 }
 
 #[test]
