@@ -44,7 +44,7 @@ function evacuation(host: string, reboots: boolean, accepted?: Schemas['Evacuati
       ...ownRebootNote(cluster.view?.about.host, reboots ? [host] : []),
     ];
   }
-  /** An operator may not run the task, but may put the host into standby. */
+  /** A custom role may allow the standby, although it does not allow the task. */
   function withoutRight(failed: unknown): never {
     if (!reboots && failed instanceof ApiError && failed.status === 403)
       replace(title, actionFor({ change: 'standby', host }));

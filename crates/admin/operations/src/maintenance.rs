@@ -6,6 +6,8 @@ mod observer;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use hafen_cib::Cib;
+use hafen_cib::acl::User;
 use hafen_fix::{Fix, Objection};
 use hafen_procedures::maintenance::{self as steps, Effect, Phase, Step};
 pub use hafen_procedures::maintenance::{
@@ -17,7 +19,8 @@ use serde::{Deserialize, Serialize};
 pub use self::contents::{GetUpdateContents, UpdateContents};
 use self::observer::ClusterObserver;
 use crate::tasks::{
-    FailureCause, Flow, Hold, Migrate, OnConflict, Procedure, Progress, Subject, TaskContext, TaskKind,
+    Admission, FailureCause, Flow, Hold, Migrate, OnConflict, Procedure, Progress, Subject, TaskContext,
+    TaskKind, operates_hosts,
 };
 use crate::{Cluster, Failure, HostMode};
 
@@ -128,6 +131,11 @@ impl Procedure for Drain {
 
     fn undo(&self, state: &mut State, context: &mut TaskContext) -> Result<Flow, Failure> {
         advance(&self.job(), state, context, true)
+    }
+
+    /// A drain changes only the standby, which an operator may set directly.
+    fn admission(&self, cib: &Cib, user: &User) -> Admission {
+        if operates_hosts(cib, user) { Admission::AsUser } else { Admission::ByKind }
     }
 }
 

@@ -29,7 +29,7 @@ pub use self::context::TaskContext;
 pub use self::migrate::{Hold, Migrate, MoveEnd, PlacedMove};
 pub use self::registry::{Description, describe, procedure_names, run_step};
 pub use self::restart::Restart;
-pub use self::rights::{Admission, sees_all_tasks};
+pub use self::rights::{Admission, operates_hosts, sees_all_tasks};
 use crate::Failure;
 
 /// The request for a task, with its steps. It holds all that a client may choose, and is never trusted.

@@ -144,17 +144,13 @@ fn administration() -> [(&'static str, Right, MethodRouter<Arc<Console>>); 13] {
 
 /// The routes for the pages of hosts and updates.
 fn host_routes() -> Vec<(&'static str, Right, MethodRouter<Arc<Console>>)> {
-    use Right::{Administrator, Session, Viewer};
+    use Right::{Administrator, Operator, Session, Viewer};
     vec![
         ("/api/v1/protection", Viewer, get(protection::protection)),
         ("/api/v1/hosts/{host}/details", Viewer, get(host_details::show)),
         ("/api/v1/hosts/{host}/transfers", Viewer, get(host_details::transfers)),
-        (
-            "/api/v1/hosts/{host}/evacuation/consider",
-            Administrator,
-            post(host_maintenance::consider_evacuation),
-        ),
-        ("/api/v1/hosts/{host}/evacuation/apply", Administrator, post(host_maintenance::apply_evacuation)),
+        ("/api/v1/hosts/{host}/evacuation/consider", Operator, post(host_maintenance::consider_evacuation)),
+        ("/api/v1/hosts/{host}/evacuation/apply", Operator, post(host_maintenance::apply_evacuation)),
         ("/api/v1/versions", Viewer, get(host_details::versions)),
         ("/api/v1/update/consider", Administrator, post(host_maintenance::consider_update)),
         ("/api/v1/update/apply", Administrator, post(host_maintenance::apply_update)),

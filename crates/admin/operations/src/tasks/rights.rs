@@ -29,6 +29,12 @@ pub fn sees_all_tasks(cib: &Cib, user: &User) -> bool {
     !acl::applies(cib, user) || rights_of(cib, user).reads_all(cib.document())
 }
 
+/// Whether a user is an operator of the whole cluster, and so may put hosts in standby.
+#[must_use]
+pub fn operates_hosts(cib: &Cib, user: &User) -> bool {
+    rights_of(cib, user).is_operator()
+}
+
 fn rights_of(cib: &Cib, user: &User) -> Rights {
     Permissions::of(cib.document(), user).on(cib.document())
 }
@@ -89,6 +95,7 @@ mod tests {
     use hafen_cib::acl::roles::{self, AccessRole, Grantee};
 
     use super::*;
+    use crate::maintenance::{Drain, RebootHost};
     use crate::rewriting::replace;
     use crate::tasks::{Hold, Migrate, Restart};
 
@@ -139,5 +146,22 @@ mod tests {
             "views may not restart b"
         );
         assert!(sees_all_tasks(&cib, &user("views")) && !sees_all_tasks(&cib, &user("stranger")));
+    }
+
+    #[test]
+    fn an_operator_of_the_whole_cluster_may_drain_a_host_but_not_reboot_it() {
+        let mut cib = Cib::new();
+        replace(&mut cib, &[], "node n1\nprimitive a Dummy\nproperty enable-acl=true").expect("it fits");
+        let drain = Drain { host: "n1".to_owned(), allow_stop: false };
+        let reboot = RebootHost { host: "n1".to_owned(), allow_stop: false };
+        for (role, may_drain) in [
+            (AccessRole::Viewer, false),
+            (AccessRole::OperatorOf("a".to_owned()), false),
+            (AccessRole::Operator, true),
+        ] {
+            roles::set(&mut cib, &Grantee { is_group: false, name: "ann".to_owned() }, &[role]);
+            assert_eq!(admit(&drain, &cib, &user("ann")).ok(), may_drain.then_some(false));
+            assert!(admit(&reboot, &cib, &user("ann")).is_err());
+        }
     }
 }

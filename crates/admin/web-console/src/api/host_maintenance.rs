@@ -11,13 +11,14 @@ use hafen_operations::maintenance::{
     Drain, GetMaintenanceFacts, Goal, IfBlocked, Job, JobProgress, RebootHost, RebootPolicy, Schedule,
     Update, objection,
 };
-use hafen_operations::tasks::{OnConflict, Task, TaskKind};
+use hafen_operations::tasks::{OnConflict, Task, TaskKind, operates_hosts};
 use hafen_operations::{Cluster, Failure, HostMode, names};
 use hafen_scheduler::Verb;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::host_details::named;
+use super::review::account;
 use crate::access::User;
 use crate::answers::{ApiError, RefusalCode};
 use crate::outcome::fingerprint;
@@ -131,10 +132,12 @@ fn live_migrations(preview: &Preview, status: &StatusReport) -> Vec<PlannedMigra
 
 fn preview_evacuation(
     cluster: &mut Cluster,
+    user: &str,
     host: &str,
     reboots: bool,
 ) -> Result<EvacuationPreview, Failure> {
-    let status = cluster.check_administrator()?;
+    let is_operators = !reboots && cluster.cib(false).is_ok_and(|cib| operates_hosts(&cib, &account(user)));
+    let status = if is_operators { cluster.running()?.status()? } else { cluster.check_administrator()? };
     named(&status, host)?;
     let job = |allow_stop| Job::of_host(if reboots { Goal::Reboot } else { Goal::Drain }, host, allow_stop);
     let strict = cluster.schedule_maintenance(&job(false))?;
@@ -173,8 +176,9 @@ pub(crate) async fn consider_evacuation(
     Path(host): Path<String>,
     Json(request): Json<EvacuationRequest>,
 ) -> Result<Json<EvacuationPreview>, ApiError> {
+    let name = user.name.clone();
     console
-        .work(&user, move |cluster| Ok(preview_evacuation(cluster, &host, request.reboot)?))
+        .work(&user, move |cluster| Ok(preview_evacuation(cluster, &name, &host, request.reboot)?))
         .await
         .map(Json)
 }
@@ -189,8 +193,9 @@ pub(crate) async fn apply_evacuation(
     Json(request): Json<EvacuationRequest>,
 ) -> Result<Json<MaintenanceStarted>, ApiError> {
     let what = format!("{} {host}", if request.reboot { "reboot" } else { "drain" });
+    let name = user.name.clone();
     let task = console.audited(&user, what, move |cluster| {
-        let preview = preview_evacuation(cluster, &host, request.reboot)?;
+        let preview = preview_evacuation(cluster, &name, &host, request.reboot)?;
         confirmed(request.seen.as_deref(), &preview.seen, &preview.refusals)?;
         let allow_stop = !preview.interruptions.is_empty();
         Ok(match request.reboot {

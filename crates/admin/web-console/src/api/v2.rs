@@ -43,7 +43,7 @@ pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Con
         (Method::GET, "/api/v2/hosts", Session, get(hosts::list)),
         (Method::GET, "/api/v2/hosts/{name}", Session, get(hosts::show)),
         (Method::PUT, "/api/v2/hosts/{name}", Operator, put(hosts::put)),
-        (Method::POST, "/api/v2/hosts/{name}/drain", Administrator, post(hosts::drain)),
+        (Method::POST, "/api/v2/hosts/{name}/drain", Operator, post(hosts::drain)),
         (Method::GET, "/api/v2/pools", Viewer, get(inventory::pools)),
         (Method::GET, "/api/v2/pools/{name}", Viewer, get(inventory::pool)),
         (Method::GET, "/api/v2/events", Viewer, get(inventory::events)),

@@ -106,6 +106,8 @@ fn every_route_needs_its_declared_right_and_shows_no_secret() {
             for (method, operation) in methods.as_object().unwrap() {
                 let needed =
                     RIGHTS.iter().position(|right| operation["x-right"] == *right).expect("a declared right");
+                // The operator of one VM has no right to a host.
+                let needed = needed + usize::from(route.contains("/evacuation/"));
                 let answer =
                     play(&console, user, &session, &format!("{} {path}", method.to_uppercase()), &body);
                 if (answer.status == 403) != (held < needed) || answer.body.contains("rowan") {

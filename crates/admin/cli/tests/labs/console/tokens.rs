@@ -150,7 +150,7 @@ fn a_migration_changes_no_setting(admin: &Program<'_>, operator: &Program<'_>) {
     }
     assert_eq!(operator.code("PUT /api/v2/hosts/host3", &json!({ "maintenance": true })), "403 permission");
     assert_eq!(
-        admin.does("POST /api/v2/hosts/host3/drain?wait=50", &Value::Null)["task"]["state"],
+        operator.does("POST /api/v2/hosts/host3/drain?wait=50", &Value::Null)["task"]["state"],
         "succeeded"
     );
     assert_eq!(admin.get("hosts/host3")["standby"], true);
