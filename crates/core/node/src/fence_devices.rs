@@ -25,7 +25,7 @@ use hafen_protocol::message::{FenceDevice, FenceResult, FenceStart};
 use hafen_scheduler::FencingFacts;
 
 pub use checks::{CheckKind, DeviceCheck, checks};
-pub use delay::random_of;
+pub use delay::{RaceRole, random_of};
 pub use learned::{DeviceKnowledge, DeviceReports};
 pub use warn::warnings;
 
@@ -74,6 +74,8 @@ pub struct FencingInputs<'a> {
     pub has_watchdog: bool,
     /// The lease, or the reason why it cannot fence the target. `None` without a lease disk.
     pub lease: Option<&'a Result<LeaseLevel, String>>,
+    /// The coordinator's role in a race of two hosts, if the lease disk decides it.
+    pub race: Option<RaceRole>,
     /// Seed for the random part of the delays.
     pub random: u64,
 }

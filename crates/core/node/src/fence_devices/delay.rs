@@ -5,6 +5,21 @@ use super::FencingInputs;
 use super::device::Device;
 use super::levels::Level;
 
+/// The least time by which a host without the lease disk fences later than the other.
+const HEAD_START_MINIMUM_MS: u64 = 5_000;
+
+/// A host's role in a race of two, of which one lacks the lease disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RaceRole {
+    /// The target lacks the disk. No delay applies.
+    Winner,
+    /// The target knows that this host lacks the disk, and so does not wait. Only its head start applies.
+    Loser,
+    /// The target may wait as configured. This host waits longer by an amount that is the same on both, so the configured delays
+    /// still decide if both have this role.
+    UnconfirmedLoser,
+}
+
 /// The delays of a fencing, in milliseconds.
 pub(super) struct Delays {
     /// The delay before the first device.
@@ -13,8 +28,47 @@ pub(super) struct Delays {
     pub(super) of_devices_ms: Vec<Vec<u64>>,
 }
 
-/// Combines `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. The action `on` has no delay.
+/// Returns the configured delays, or those of the role in a race.
 pub(super) fn delays(
+    situation: &FencingInputs<'_>,
+    levels: &[Level<'_>],
+    target: &str,
+    action: &str,
+) -> Delays {
+    let configured = configured_delays(situation, levels, target, action);
+    let Some(role) = situation.race.filter(|_| action != "on") else { return configured };
+    let own_name = situation.members.get(&situation.coordinator).map_or("", String::as_str);
+    let (own_base_ms, own_most_ms) = longest_delay_ms(situation, own_name);
+    let (base_ms, most_ms) = longest_delay_ms(situation, target);
+    // The configured difference covers the time that a device needs to switch.
+    let head_start_ms = own_base_ms.abs_diff(base_ms).max(HEAD_START_MINIMUM_MS);
+    let only = |first_ms: u64| Delays {
+        first_ms,
+        of_devices_ms: levels.iter().map(|level| vec![0; level.devices.len()]).collect(),
+    };
+    match role {
+        RaceRole::Winner => only(0),
+        RaceRole::Loser => only(head_start_ms),
+        RaceRole::UnconfirmedLoser => {
+            let priority_ms = situation.cib.property_duration_ms("priority-fencing-delay");
+            let extra_ms = own_most_ms.max(most_ms).saturating_add(priority_ms).saturating_add(head_start_ms);
+            Delays { first_ms: configured.first_ms.saturating_add(extra_ms), ..configured }
+        }
+    }
+}
+
+/// Returns the longest `pcmk_delay_base` and the longest whole delay of the devices that may fence a host.
+fn longest_delay_ms(situation: &FencingInputs<'_>, uname: &str) -> (u64, u64) {
+    situation
+        .cib
+        .fencing_devices()
+        .filter(|device| device.is_enabled() && !device.is_watchdog() && device.may_target(uname))
+        .map(|device| device.delay_ms(uname))
+        .fold((0, 0), |longest, (base_ms, most_ms)| (base_ms.max(longest.0), most_ms.max(longest.1)))
+}
+
+/// Combines `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. The action `on` has no delay.
+fn configured_delays(
     situation: &FencingInputs<'_>,
     levels: &[Level<'_>],
     target: &str,

@@ -74,6 +74,7 @@ impl<'a> Asked<'a> {
         let situation = FencingInputs {
             has_watchdog: true,
             lease: None,
+            race: None,
             cib: self.cib,
             facts: &self.facts,
             learned: &self.learned,

@@ -7,6 +7,7 @@ pub(super) mod fencer;
 mod fencing_report;
 pub(super) mod lease;
 mod lease_level;
+mod lease_race;
 pub(super) mod lease_slots;
 mod lease_survival;
 mod members;

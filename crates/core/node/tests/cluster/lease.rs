@@ -1,6 +1,7 @@
 //! The node's decisions about the lease on a shared disk, with scripted reports of the executors.
 
 mod doubts;
+mod race;
 mod survival;
 
 use hafen_api::lease::{

@@ -207,6 +207,7 @@ impl Node {
             has_watchdog: self.replica.node_by_name(uname) == self.replica.host_by_name(uname)
                 && disarmed.is_none(),
             lease: lease.as_ref(),
+            race: self.race_role(uname),
             majority: here * 2 > self.replica.configured.len(),
             random: fence_devices::random_of(&self.settings.transition_uuid, self.fencer.ordered()),
         };

@@ -7,7 +7,8 @@
 use std::collections::BTreeMap;
 
 use hafen_api::lease::{
-    HostLease, LeaseState, LeaseStatus, Leave, Order, ProofKind, ProofRequest, Report, Setup, Stage, Verdict,
+    DiskState, HostLease, LeaseState, LeaseStatus, Leave, Order, ProofKind, ProofRequest, Report, Setup,
+    Stage, Verdict,
 };
 use hafen_api::{Advice, Edit, LEFT_RUNNING, ProofLevel};
 use hafen_cib::views::LeaseActivation;
@@ -48,6 +49,8 @@ pub(crate) struct LeaseLink {
     /// The number of IDs and of periods alone so far.
     last_number: u64,
     pub(super) survival: Survival,
+    /// The host of two that lacked the disk while the other had it, when both were last members.
+    pub(super) race_loser: Option<HostId>,
 }
 
 impl LeaseLink {
@@ -75,6 +78,10 @@ impl LeaseLink {
         self.report.as_ref().is_some_and(|report| report.counts && !report.own.state.is_held())
     }
 
+    pub(super) fn lacks_disk(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| report.own.disk != DiskState::Working)
+    }
+
     pub(crate) fn verdict(&self, id: &str) -> Option<Verdict> {
         self.report.as_ref()?.verdicts.get(id).copied()
     }
@@ -94,6 +101,7 @@ impl Node {
     pub(crate) fn step_lease(&mut self) {
         self.publish_lease();
         self.step_survival(self.lease.changed_at);
+        self.step_race();
         let is_used = self.replica.properties().lease.is_some() || self.lease.report.is_some();
         if !is_used && self.lease.ordered.as_ref().is_none_or(|order| order.setup == Setup::Off)
             || !self.local.knows_its_host()

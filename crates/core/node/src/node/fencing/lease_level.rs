@@ -29,7 +29,7 @@ fn is_leaving(record: &HostRecord) -> bool {
 
 impl Node {
     /// A host's last report, if it is about the configured activation.
-    fn lease_of(&self, record: &HostRecord) -> Option<HostLease> {
+    pub(super) fn lease_of(&self, record: &HostRecord) -> Option<HostLease> {
         let activation = self.replica.properties().lease.as_ref()?.activation;
         reported_by(record).filter(|lease| lease.activation == activation)
     }

@@ -25,7 +25,7 @@ pub(super) struct Survival {
     departing: BTreeSet<HostId>,
     /// Whether the other host has stored the stage `Degraded`, and cannot have stored `Active` since. That would need `Recovering`
     /// to be committed first, so this host would know.
-    is_degraded_on_both: bool,
+    pub(super) is_degraded_on_both: bool,
 }
 
 fn has_left_running(record: &HostRecord) -> bool {

@@ -9,7 +9,7 @@ use super::{activation, active, order, report, with_lease};
 use crate::settled;
 use crate::world::World;
 
-fn report_disk(world: &mut World, host: u32, disk: DiskState) {
+pub(super) fn report_disk(world: &mut World, host: u32, disk: DiskState) {
     report(world, host, LeaseState::Held, |report| report.own.disk = disk);
 }
 
