@@ -50,7 +50,8 @@ fn vms_leave_as_soon_as_the_fault_has_lasted_for_ten_seconds() {
 
 #[test]
 fn a_vm_waits_for_the_report_of_the_host_that_it_prefers_but_not_for_ever() {
-    for (reports_again, host) in [(true, 3), (false, 2)] {
+    // Without a report of host3, the VM is rescued to host2, and only then follows its preference.
+    for (reports_again, migrations) in [(true, 1), (false, 2)] {
         let mut site = Site::with(3, "", r#"<rsc_location id="second" rsc="db" node="host3" score="50"/>"#);
         site.bridges.insert(1, NO_CARRIER);
         site.pass(10);
@@ -60,7 +61,8 @@ fn a_vm_waits_for_the_report_of_the_host_that_it_prefers_but_not_for_ever() {
             site.stalled.clear();
         }
         site.until(10, |site| site.host_of("db") > 1);
-        assert_eq!((site.host_of("db"), site.count("migrate_to db")), (host, 1), "{}", site.world.story());
+        let moved = (site.host_of("db"), site.count("migrate_to db"));
+        assert_eq!(moved, (3, migrations), "{}", site.world.story());
     }
 }
 
