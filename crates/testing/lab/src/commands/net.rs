@@ -26,6 +26,7 @@ pub(super) fn run(command: NetCommand, connection: &ConnectionOptions) -> anyhow
         }
         NetCommand::Shape(options) => shape(&layout, &options)?,
         NetCommand::Heal { target } => Lab::open(&layout)?.frame_switch()?.heal(target.as_deref())?,
+        NetCommand::San { state, target } => Lab::open(&layout)?.power().san(target.as_deref(), state)?,
         NetCommand::Scenario { name, guest } => return scenario(&layout, name.as_deref(), guest.as_ref()),
         NetCommand::Power { target, delay_ms, fail } => {
             let switch = Lab::open(&layout)?.power();
@@ -40,6 +41,7 @@ fn up(layout: &Layout, options: &NetUp) -> anyhow::Result<()> {
     spec.net = Some(NetSpec {
         bare: options.bare,
         recorders: options.recorders,
+        san: options.san,
         qnetd: options.qnetd.then(NetSpec::quorum_device_host),
         fence_delay_seconds: options.fence_delay,
         libvirt: options.libvirt.as_ref().map(std::path::absolute).transpose()?,

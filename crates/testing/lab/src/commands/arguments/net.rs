@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use crate::net::Link;
+use crate::san::SanState;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum NetCommand {
@@ -58,6 +59,14 @@ pub(crate) enum NetCommand {
         /// Only restore the links of this host
         target: Option<String>,
     },
+    /// Stall, fail or heal the path to the shared disk of `hafen net up --san`
+    #[command(after_help = "Examples:\n  hafen net san stall host2\n  hafen net san heal")]
+    San {
+        /// stall: reads and writes wait. fail: they fail at once. heal: they work again
+        state: SanState,
+        /// Only the path of this host
+        target: Option<String>,
+    },
     /// Run a test scenario on the running hosts, or on temporary ones
     #[command(after_help = "Example:\n  hafen net scenario net-partition-two")]
     Scenario {
@@ -97,6 +106,9 @@ pub(crate) struct NetUp {
     /// Run libvirtd on the hosts, from a directory that guest/libvirt.sh made
     #[arg(long, value_name = "FOLDER")]
     pub(crate) libvirt: Option<PathBuf>,
+    /// Give all hosts the shared disk /run/san/lease, of 16 MiB. It needs /dev/fuse
+    #[arg(long)]
+    pub(crate) san: bool,
     /// Add the host qnet1 with a quorum device
     #[arg(long)]
     pub(crate) qnetd: bool,
