@@ -14,6 +14,7 @@ use crate::capacity::admit;
 use crate::consent::{AlwaysConsent, Consent, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
 use crate::self_fencing::refuse_short_lease;
+use crate::timing_limits::check_timings;
 use crate::validity::{count, fault, stays_valid};
 use crate::{ChangeError, Failure, ResourceLookup};
 
@@ -344,8 +345,11 @@ fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) 
             return Err(Failure::WouldFence(fencing));
         }
     }
+    let warnings = check_timings(before, after)?;
     refuse_short_lease(client, before, after)?;
-    admit(client, before, after)
+    admit(client, before, after)?;
+    warnings.iter().for_each(|text| consent.warn(text));
+    Ok(())
 }
 
 /// Returns the live CIB with its status, and the preview of a changed configuration. `None` if the user may not read the CIB.

@@ -18,7 +18,7 @@ pub trait Consent: Send {
     /// The user who makes the changes, if the caller knows one to whom ACLs can apply.
     fn user(&self) -> Option<User>;
 
-    /// Reports a part of a change that is left out.
+    /// Reports a part of a change that is left out, or that does not take effect as written.
     fn warn(&self, _text: &str) {}
 }
 

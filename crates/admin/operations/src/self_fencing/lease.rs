@@ -15,7 +15,7 @@ use super::{
     AddDiskLink, ChosenWatchdog, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk,
     InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal, without_device,
 };
-use crate::{Cluster, Failure, lease_problems, names};
+use crate::{Cluster, Failure, lease_problems, names, timings_out_of_range};
 
 const DISK: &str = "lease-disk";
 const SECRET: &str = "lease-secret";
@@ -139,17 +139,11 @@ fn checked(cib: &Cib, options: &LeaseOptions) -> Result<Timings, Failure> {
     }
     let mut changed = cib.clone();
     set_timings(&mut changed, options);
-    let timings = lease_timings(&changed);
-    let (least_ms, most_ms) = (Timings::lease_minimum_ms(timings.watchdog_ms), Timings::LEASE_MAXIMUM_MS);
-    if options.lease_ms.is_some_and(|lease_ms| !(least_ms..=most_ms).contains(&lease_ms)) {
-        return Err(refusal(format!(
-            "with a watchdog timeout of {} s, the lease must be from {} to {} s",
-            timings.watchdog_ms / 1000,
-            least_ms / 1000,
-            most_ms / 1000
-        )));
+    let wrong = timings_out_of_range(&changed).into_iter().find(|one| one.property == TIMEOUT);
+    match wrong.filter(|_| options.lease_ms.is_some()) {
+        Some(wrong) => Err(wrong.refusal()),
+        None => Ok(lease_timings(&changed)),
     }
-    Ok(timings)
 }
 
 fn proof_too_weak(cib: &Cib) -> Option<Weakness> {

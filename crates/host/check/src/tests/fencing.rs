@@ -28,3 +28,10 @@ fn each_kind_of_failure_has_a_line_and_a_weakness_is_a_warning() {
     );
     assert!(lines.iter().any(|line| line.level == Level::Warning && line.what == "it is softdog"));
 }
+
+#[test]
+fn a_timing_out_of_range_is_a_warning() {
+    let lines = judge(&CheckInput { cib: Some(with_property("lease-timeout", "1s")), ..healthy() });
+    let warns = |line: &CheckResult| line.level == Level::Warning && line.what.ends_with("uses 12 s");
+    assert!(lines.iter().any(warns), "{lines:#?}");
+}
