@@ -86,7 +86,8 @@ pub(crate) enum FenceCommand {
     Add(FenceAdd),
     /// Change parameters of a fence device. They are tested before they are stored
     #[command(after_help = "Examples:\n  hafen fence change fence-ipmilan-host2 ip=10.0.0.112\n  \
-        hafen fence change fence-ipmilan-host2 password\n  hafen fence change pdu --unset pcmk_delay_base")]
+        hafen fence change fence-ipmilan-host2 password\n  hafen fence change pdu --unset pcmk_delay_base\n  \
+        hafen fence change disk lease=40s\n  hafen fence change watchdog watchdog-timeout=10s")]
     Change(FenceChange),
     /// Remove a fence device and its constraints
     #[command(after_help = "Examples:\n  hafen fence remove fence-ipmilan-host2\n  hafen fence remove disk")]
@@ -137,7 +138,7 @@ pub(crate) struct FenceAdd {
 
 #[derive(Debug, Args)]
 pub(crate) struct FenceChange {
-    /// The device's id
+    /// The device's id, or disk or watchdog
     pub(crate) device: String,
     /// Parameters to change, as name=value. For a password, give only the name
     pub(crate) parameters: Vec<String>,

@@ -10,7 +10,7 @@ use hafen_cib::{Cib, Element};
 
 use super::disk::{self, Surveys, Verdict};
 use super::outages::SEPARATE_STORAGE;
-use super::watchdog::{last_fencing, set_device_timeout};
+use super::watchdog::{WAIT, last_fencing, raise_wait, set_device_timeout};
 use super::{
     AddDiskLink, ChosenWatchdog, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk,
     InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal, without_device,
@@ -36,6 +36,8 @@ pub struct LeaseOptions {
     pub erases: bool,
     /// Whether two hosts get no Corosync link through the disk.
     pub skips_link: bool,
+    /// Whether only settings change, so that a disk that needs formatting is refused.
+    pub keeps_disk: bool,
     pub watchdog: WatchdogOptions,
 }
 
@@ -207,9 +209,12 @@ impl Cluster {
         if let Some(why) = slow(facts.weakest) {
             return Err(refusal(why));
         }
+        let quorum_known_ms = if cib.property_timeout_ms(WAIT) > 0 { self.quorum_known_ms()? } else { 0 };
         let key = expected.map(|expected| self.format(&hosts, &path, expected)).transpose()?;
         self.change_unasked(|cib| {
             set_timings(cib, options);
+            // Fencing by watchdogs alone relies on the same devices and the same timeout.
+            raise_wait(cib, &watchdogs, quorum_known_ms);
             if let Some(key) = key {
                 cib.set_property(DISK, &path);
                 cib.set_property(SECRET, &key.secret());
@@ -338,6 +343,11 @@ impl Cluster {
 /// Returns the path under which a disk that needs formatting is stored, and what it holds.
 fn judge_new(cib: &Cib, options: &LeaseOptions, surveys: &Surveys) -> Result<(String, DiskContent), Failure> {
     let (path, present) = (&options.path, cib.lease_disk());
+    if options.keeps_disk {
+        return Err(refusal(format!(
+            "{path} does not hold this cluster's lease on all hosts. `hafen fence add disk {path}` shows what it holds, and repairs it"
+        )));
+    }
     if let Some(present) = present.filter(|present| present != path) {
         return Err(refusal(format!(
             "the lease disk is {present}. To change it, first run `hafen fence remove disk --force`"

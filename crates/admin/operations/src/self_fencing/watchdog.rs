@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{hosts_of, refusal, without_device};
 use crate::{Cluster, Failure, GetDetectionTimes, names};
 
-const WAIT: &str = "stonith-watchdog-timeout";
+pub(super) const WAIT: &str = "stonith-watchdog-timeout";
 const DEVICE_TIMEOUT: &str = "watchdog-timeout";
 const RESTART: &str = "daemon-restart-timeout";
 /// With fewer hosts, none has a majority after a loss.
@@ -154,18 +154,33 @@ fn choose(host: &str, survey: &WatchdogSurvey, wanted: Option<&str>) -> Result<W
     }
 }
 
-/// Returns how long the others must wait for a lost host: a third more than its slowest reset, and no less than they do now.
-fn wait_seconds(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> u64 {
+/// Returns the time until the slowest of these watchdogs has reset a lost host.
+fn slowest_reset_ms(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> u64 {
     let (device_ms, restart_ms) =
         (cib.property_duration_ms(DEVICE_TIMEOUT), cib.property_duration_ms(RESTART));
     let extra_ms = |one: &ChosenWatchdog| {
         let own_ms = one.daemon_restart_timeout_ms.filter(|_| cib.configured_property(RESTART).is_none());
         one.timeout_ms.saturating_sub(device_ms) + own_ms.unwrap_or(0).saturating_sub(restart_ms)
     };
-    let needed_ms =
-        watchdog_resets_after_ms(cib, quorum_known_ms + watchdogs.iter().map(extra_ms).max().unwrap_or(0));
+    watchdog_resets_after_ms(cib, quorum_known_ms + watchdogs.iter().map(extra_ms).max().unwrap_or(0))
+}
+
+/// Returns how long the others must wait for a lost host: a third more than its slowest reset, and no less than they do now.
+fn wait_seconds(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> u64 {
+    let needed_ms = slowest_reset_ms(cib, watchdogs, quorum_known_ms);
     let present_ms = u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0);
     needed_ms.saturating_mul(4).div_ceil(3_000).max(present_ms.div_ceil(1000))
+}
+
+/// Raises a wait that would end before the slowest reset, and returns it in seconds. It never switches watchdog fencing on.
+pub(super) fn raise_wait(cib: &mut Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> Option<u64> {
+    let present_ms = u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0);
+    if present_ms == 0 || present_ms > slowest_reset_ms(cib, watchdogs, quorum_known_ms) {
+        return None;
+    }
+    let seconds = wait_seconds(cib, watchdogs, quorum_known_ms);
+    cib.set_property(WAIT, &format!("{seconds}s"));
+    Some(seconds)
 }
 
 /// Refuses watchdogs as the only fencing of fewer than three hosts.
@@ -225,6 +240,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Returns how much later than the others a host may notice that it has lost quorum.
+    pub(super) fn quorum_known_ms(&mut self) -> Result<u64, Failure> {
+        let here = self.running()?.status()?.host;
+        Ok(self.call(&here, &GetDetectionTimes {})?.quorum_known_ms)
+    }
+
     /// Arms a watchdog on every host, and makes the cluster rely on them. Repeat it after a host has joined.
     pub fn add_watchdog(&mut self, options: &WatchdogOptions) -> Result<WatchdogSetup, Failure> {
         let before = self.cib(false)?;
@@ -234,8 +255,7 @@ impl Cluster {
             &mut watchdogs,
             options.timeout_ms.unwrap_or(before.property_duration_ms(DEVICE_TIMEOUT)),
         )?;
-        let here = self.running()?.status()?.host;
-        let quorum_known_ms = self.call(&here, &GetDetectionTimes {})?.quorum_known_ms;
+        let quorum_known_ms = self.quorum_known_ms()?;
         let wait_seconds = self.change(|cib| {
             set_device_timeout(cib, options);
             let seconds = wait_seconds(cib, &watchdogs, quorum_known_ms);

@@ -19,10 +19,14 @@ fn device<'a>(cib: &'a Cib, id: &str) -> anyhow::Result<FencingDevice<'a>> {
     if let Some(device) = cib.fencing_devices().find(|device| device.id() == id) {
         return Ok(device);
     }
-    let ids: Vec<&str> = cib.fencing_devices().map(FencingDevice::id).collect();
-    let there =
-        if ids.is_empty() { "there is none".to_owned() } else { format!("there are {}", ids.join(", ")) };
-    Err(WrongInput(format!("there is no fence device '{id}': {there}")).into())
+    let mut ids: Vec<&str> = cib.fencing_devices().map(FencingDevice::id).collect();
+    ids.extend(cib.lease_disk().map(|_| DISK));
+    ids.extend((cib.property_timeout_ms("stonith-watchdog-timeout") > 0).then_some(WATCHDOG));
+    let next = match ids.is_empty() {
+        true => "Add one with `hafen fence add`".to_owned(),
+        false => format!("The cluster has: {}", ids.join(", ")),
+    };
+    Err(WrongInput(format!("there is no fence device '{id}'. {next}")).into())
 }
 
 pub(super) fn change(options: &FenceChange, connection: &ConnectionOptions) -> anyhow::Result<()> {
@@ -39,6 +43,10 @@ pub(super) fn change(options: &FenceChange, connection: &ConnectionOptions) -> a
     }
     let mut client = target::connect(connection)?;
     let before = Cib::parse(&client.cib(false)?)?;
+    if [DISK, WATCHDOG].contains(&options.device.as_str()) && device(&before, &options.device).is_err() {
+        let mut cluster = super::cluster_of(client, &format!("fence change {}", options.device));
+        return self_fencing::change(&mut cluster, &before, options);
+    }
     let after = changed(&before, &options.device, &changes)?;
     let device = device(&after, &options.device)?;
     if let Some((problem, hint)) = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id())) {

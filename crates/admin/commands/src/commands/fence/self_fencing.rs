@@ -1,18 +1,40 @@
-//! `hafen fence add` and `hafen fence remove`, for the watchdog and the lease disk.
+//! `hafen fence add`, `hafen fence change` and `hafen fence remove`, for the watchdog and the lease disk.
 
+use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::Cluster;
 use hafen_operations::self_fencing::{ChosenWatchdog, LeaseOptions, WatchdogOptions, softdog_sentence};
 
 use super::super::text::wrapped;
 use super::cluster_of;
-use crate::arguments::{ConnectionOptions, FenceAdd};
+use crate::arguments::{ConnectionOptions, FenceAdd, FenceChange};
 use crate::exit::WrongInput;
 use crate::target;
 
 /// The names that stand for an agent or a device in the commands.
 pub(super) const WATCHDOG: &str = "watchdog";
 pub(super) const DISK: &str = "disk";
+
+/// Reads a parameter that can also be changed later. `more` lists the caller's other parameters, for the error.
+fn read_setting(options: &mut LeaseOptions, word: &str, is_disk: bool, more: &str) -> Result<(), WrongInput> {
+    let duration = |text| {
+        let ms = parse_duration_ms(text).filter(|ms| *ms >= 1000 && ms % 1000 == 0);
+        ms.ok_or_else(|| WrongInput(format!("'{word}' needs whole seconds, as in 30s")))
+    };
+    match word.split_once('=') {
+        Some(("device", path)) => options.watchdog.device = Some(path.to_owned()),
+        Some(("driver", module)) => options.watchdog.driver = Some(module.to_owned()),
+        Some(("watchdog-timeout", text)) => options.watchdog.timeout_ms = Some(duration(text)?),
+        Some(("lease", text)) if is_disk => options.lease_ms = Some(duration(text)?),
+        _ => {
+            let lease = if is_disk { "lease=TIME, " } else { "" };
+            return Err(WrongInput(format!(
+                "'{word}' is none of these: {more}{lease}device=PATH, driver=MODULE, watchdog-timeout=TIME"
+            )));
+        }
+    }
+    Ok(())
+}
 
 /// Parses the arguments. For `watchdog`, the result has only its `watchdog` part.
 fn options(arguments: &FenceAdd) -> Result<LeaseOptions, WrongInput> {
@@ -27,24 +49,12 @@ fn options(arguments: &FenceAdd) -> Result<LeaseOptions, WrongInput> {
             arguments.agent
         )));
     }
+    let more = if is_disk { "one absolute path, link=no, " } else { "" };
     for word in &arguments.parameters {
-        let duration = |text| {
-            let ms = parse_duration_ms(text).filter(|ms| *ms >= 1000 && ms % 1000 == 0);
-            ms.ok_or_else(|| WrongInput(format!("'{word}' needs whole seconds, as in 30s")))
-        };
-        match word.split_once('=') {
+        match word.as_str() {
             _ if is_disk && word.starts_with('/') && options.path.is_empty() => options.path.clone_from(word),
-            Some(("device", path)) => options.watchdog.device = Some(path.to_owned()),
-            Some(("driver", module)) => options.watchdog.driver = Some(module.to_owned()),
-            Some(("watchdog-timeout", text)) => options.watchdog.timeout_ms = Some(duration(text)?),
-            Some(("lease", text)) if is_disk => options.lease_ms = Some(duration(text)?),
-            Some(("link", "no" | "false")) if is_disk => options.skips_link = true,
-            _ => {
-                let more = if is_disk { "one absolute path, lease=TIME, link=no, " } else { "" };
-                return Err(WrongInput(format!(
-                    "'{word}' is none of these: {more}device=PATH, driver=MODULE, watchdog-timeout=TIME"
-                )));
-            }
+            "link=no" | "link=false" if is_disk => options.skips_link = true,
+            _ => read_setting(&mut options, word, is_disk, more)?,
         }
     }
     if is_disk && options.path.is_empty() {
@@ -72,6 +82,34 @@ pub(super) fn add(arguments: &FenceAdd, connection: &ConnectionOptions) -> anyho
         outln!("Fencing is switched off (stonith-enabled=false): nothing uses it yet.");
     }
     Ok(())
+}
+
+/// Parses the arguments of a change. The result has a path if the lease disk is to be set up again, which arms the watchdogs too.
+fn change_options(cib: &Cib, arguments: &FenceChange) -> Result<LeaseOptions, WrongInput> {
+    let (name, is_disk) = (&arguments.device, arguments.device == DISK);
+    if !arguments.unset.is_empty() || !arguments.from_file.is_empty() || arguments.force {
+        return Err(WrongInput(format!("'{name}' takes none of --unset, --from-file and --force")));
+    }
+    let mut options = LeaseOptions { skips_link: true, keeps_disk: true, ..LeaseOptions::default() };
+    for word in &arguments.parameters {
+        read_setting(&mut options, word, is_disk, "")?;
+    }
+    let missing = match cib.lease_disk() {
+        Some(path) => return Ok(LeaseOptions { path: path.to_owned(), ..options }),
+        None if is_disk => "the cluster has no lease disk. Add one with `hafen fence add disk DEVICE`",
+        None if cib.property_timeout_ms("stonith-watchdog-timeout") > 0 => return Ok(options),
+        None => "watchdog fencing is off. Switch it on with `hafen fence add watchdog`",
+    };
+    Err(WrongInput(missing.to_owned()))
+}
+
+pub(super) fn change(cluster: &mut Cluster, cib: &Cib, arguments: &FenceChange) -> anyhow::Result<()> {
+    let options = change_options(cib, arguments)?;
+    if options.path.is_empty() {
+        add_watchdog(cluster, &options.watchdog)
+    } else {
+        add_disk(cluster, &options)
+    }
 }
 
 fn print_watchdogs(watchdogs: &[ChosenWatchdog]) {
@@ -178,5 +216,30 @@ mod tests {
         ] {
             assert!(parsed(line, erase).is_err_and(|error| error.contains(text)), "{line}");
         }
+    }
+
+    #[test]
+    fn a_change_uses_the_configured_disk_and_switches_nothing_on() {
+        let changed = |cib: &Cib, device: &str, word: &str| {
+            let arguments = FenceChange {
+                device: device.to_owned(),
+                parameters: vec![word.to_owned()],
+                from_file: Vec::new(),
+                unset: Vec::new(),
+                force: false,
+            };
+            change_options(cib, &arguments).map_err(|error| error.0)
+        };
+        let (mut cib, timeout) = (Cib::new(), "watchdog-timeout=9s");
+        assert!(changed(&cib, DISK, "lease=40s").is_err_and(|error| error.contains("no lease disk")));
+        assert!(changed(&cib, WATCHDOG, timeout).is_err_and(|error| error.contains("is off")));
+        cib.set_property("stonith-watchdog-timeout", "34s");
+        assert!(changed(&cib, WATCHDOG, timeout).is_ok_and(|options| options.path.is_empty()));
+        cib.set_property("lease-disk", "/dev/l");
+        assert!(changed(&cib, WATCHDOG, timeout).is_ok_and(|options| options.path == "/dev/l"));
+        let options = changed(&cib, DISK, "lease=40s").expect("valid");
+        assert_eq!((options.path.as_str(), options.lease_ms), ("/dev/l", Some(40_000)));
+        assert!(options.keeps_disk && options.skips_link);
+        assert!(changed(&cib, DISK, "/dev/other").is_err());
     }
 }

@@ -91,3 +91,22 @@ fn two_hosts_need_other_fencing() {
     assert!(must_have_majority(&cib(2, &card.replace("fence_x", "fence_watchdog"))).is_err());
     assert!(must_have_majority(&cib(2, card)).is_ok() && must_have_majority(&cib(3, "")).is_ok());
 }
+
+#[test]
+fn only_a_wait_that_is_on_and_too_short_is_raised() {
+    let raised = |wait: &str, timeout_ms, quorum_known_ms| {
+        let mut cib = cib(4, "");
+        cib.set_property(WAIT, wait);
+        let host = ChosenWatchdog {
+            host: "h1".into(),
+            device: device(0),
+            timeout_ms,
+            daemon_restart_timeout_ms: None,
+        };
+        raise_wait(&mut cib, &[host], quorum_known_ms).map(|_| cib.property_timeout_ms(WAIT))
+    };
+    assert_eq!(raised("34s", 20_000, 0), Some(54_000));
+    assert_eq!(raised("34s", 5_000, 33_000), Some(78_000));
+    assert_eq!(raised("107s", 60_000, 33_000), Some(151_000), "a slow device counts");
+    assert_eq!(["0", "-1", "60s"].map(|wait| raised(wait, 5_000, 33_000)), [None; 3]);
+}
