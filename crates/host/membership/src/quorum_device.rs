@@ -113,7 +113,7 @@ fn take_device(conf: &mut CorosyncConf) {
     conf.derive_two_node();
 }
 
-/// Checks that a device would help this cluster, and that it is safe with its watchdog.
+/// Checks that a device would help this cluster, and that it can be made safe with its watchdog.
 fn check_fits(conf: &CorosyncConf, cib: &Cib) -> Result<(), HostError> {
     let hosts = conf.voting_hosts();
     if !hosts.is_multiple_of(2) || hosts != conf.nodes().len() {
@@ -127,9 +127,26 @@ fn check_fits(conf: &CorosyncConf, cib: &Cib) -> Result<(), HostError> {
         let what = format!("{option} and a quorum device exclude each other");
         return Err(HostError::state(what, "Remove it from corosync.conf"));
     }
+    // Raising a negative value would make the cluster rely on watchdogs that nobody has tried.
+    if cib.property_timeout_ms("stonith-watchdog-timeout") > 0 { Ok(()) } else { check_wait(cib) }
+}
+
+fn check_wait(cib: &Cib) -> Result<(), HostError> {
     check_watchdog(cib, known_after_ms(SYNC_TIMEOUT_MS_DEFAULT)).map_or(Ok(()), |finding| {
-        Err(HostError::state(finding.problem, format!("Nothing was changed. First {}", finding.hint)))
+        let hint = "The device was not added. Run `hafen fence add watchdog` or `hafen fence remove watchdog`, and try again";
+        Err(HostError::state(finding.problem, hint))
     })
+}
+
+/// Makes the hosts wait long enough for a lost one, which notices its loss of quorum later with a device. This must be committed
+/// before the device is added. A longer wait is safe without the device too, so it is never taken back.
+fn raise_wait(host: &Host, on_raised: impl FnOnce(u64)) -> Result<(), HostError> {
+    let mut cluster = local_daemon::cluster(host)?.by(format!("{}: quorum device add", host.name));
+    let raised = cluster.raise_watchdog_wait(known_after_ms(SYNC_TIMEOUT_MS_DEFAULT));
+    if let Some(seconds) = raised.map_err(|failure| HostError::state(failure.to_string(), ""))? {
+        on_raised(seconds);
+    }
+    check_wait(&configuration(host)?)
 }
 
 /// Fails unless all hosts answer, and are in this host's ring.
@@ -149,13 +166,14 @@ fn configuration(host: &Host) -> Result<Cib, HostError> {
 }
 
 /// Sets the quorum device on `name` up for all hosts. `login` is the user for ssh there. A repeated call completes an interrupted
-/// one.
+/// one. If `stonith-watchdog-timeout` had to be raised, `on_raised` gets its new value in seconds.
 ///
 /// # Errors
 /// If the cluster does not fit, a host or the server does not answer, or the device does not vote.
-pub fn add(host: &Host, name: &str, login: &str) -> Result<(), HostError> {
+pub fn add(host: &Host, name: &str, login: &str, on_raised: impl FnOnce(u64)) -> Result<(), HostError> {
     certificates::check_word("server", name)?;
     certificates::check_word("user", login)?;
+    resolve(name, PORT)?;
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
     let was_there = conf.has_quorum_device();
@@ -179,6 +197,7 @@ pub fn add(host: &Host, name: &str, login: &str) -> Result<(), HostError> {
         on_all(host, &conf, QuorumDeviceStep::Install { files: certificates::files(host)? })?;
         // Signing may have waited for a password.
         require_all_hosts(host, &conf)?;
+        raise_wait(host, on_raised)?;
     }
     change::change(host, &BTreeSet::new(), |conf| {
         if !conf.has_quorum_device() {
@@ -296,9 +315,12 @@ mod tests {
         assert_eq!(refusal(conf(4, ""), &cib), None);
         assert!(refusal(conf(3, ""), &cib).is_some_and(|text| text.contains("even number")));
         assert!(refusal(conf(4, "auto_tie_breaker: 1\n"), &cib).is_some_and(|text| text.contains("exclude")));
-        cib.set_property("stonith-watchdog-timeout", "35s");
+        cib.set_property("stonith-watchdog-timeout", "-1");
         assert!(refusal(conf(4, ""), &cib).is_some_and(|text| text.contains("stonith-watchdog-timeout")));
-        cib.set_property("stonith-watchdog-timeout", "300s");
-        assert_eq!(refusal(conf(4, ""), &cib), None);
+        cib.set_property("stonith-watchdog-timeout", "35s");
+        assert_eq!(refusal(conf(4, ""), &cib), None, "a short wait is raised later");
+        assert!(check_wait(&cib).is_err());
+        cib.set_property("stonith-watchdog-timeout", "78s");
+        assert!(check_wait(&cib).is_ok());
     }
 }

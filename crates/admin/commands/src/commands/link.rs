@@ -55,7 +55,11 @@ pub(super) fn quorum_device(command: QuorumDeviceCommand) -> anyhow::Result<Exit
     let host = this_host()?;
     match command {
         QuorumDeviceCommand::Add { server, login } => {
-            quorum_device::add(&host, &server, &login)?;
+            quorum_device::add(&host, &server, &login, |seconds| {
+                outln!(
+                    "Raised stonith-watchdog-timeout to {seconds} s: with a quorum device, a lost host is reset later."
+                );
+            })?;
             outln!("The quorum device on {server} votes for all hosts.");
         }
         QuorumDeviceCommand::Remove { server } => {

@@ -283,6 +283,25 @@ impl Cluster {
         Ok(WatchdogSetup { watchdogs, wait_seconds })
     }
 
+    /// Raises `stonith-watchdog-timeout` if it is too short for hosts that notice their loss of quorum `quorum_known_ms` after the
+    /// others. Returns the new value in seconds.
+    pub fn raise_watchdog_wait(&mut self, quorum_known_ms: u64) -> Result<Option<u64>, Failure> {
+        if self.cib(false)?.property_timeout_ms(WAIT) <= 0 {
+            return Ok(None);
+        }
+        let mut watchdogs = Vec::new();
+        for host in self.all_hosts()? {
+            let survey = self.call(&host, &InspectWatchdogs {})?;
+            watchdogs.push(ChosenWatchdog {
+                host,
+                device: Watchdog::default(),
+                timeout_ms: survey.timeout_ms.unwrap_or(0),
+                daemon_restart_timeout_ms: survey.daemon_restart_timeout_ms,
+            });
+        }
+        self.change_unasked(|cib| Ok(raise_wait(cib, &watchdogs, quorum_known_ms)))
+    }
+
     /// Disarms the watchdogs. Without `force`, it refuses to leave a host without fencing.
     pub fn remove_watchdog(&mut self, force: bool) -> Result<(), Failure> {
         let cib = self.cib(false)?;
