@@ -9,6 +9,9 @@ use super::{LeaseFacts, hosts_of};
 
 /// Parts of the names of agents for management cards, which lose power with their hosts.
 const CARDS: [&str; 9] = ["ipmi", "_ilo", "riloe", "drac", "_imm", "redfish", "_irmc", "_rsa", "_amt"];
+/// Parts of the names of agents for power switches and storage, which answer while a host has no power.
+const INDEPENDENT: [&str; 9] =
+    ["apc", "pdu", "eaton", "raritan", "wti", "baytech", "netio", "_scsi", "_mpath"];
 const ADD_DISK: &str = "With a SAN or NFS, `hafen fence add disk DEVICE` makes that automatic";
 /// The advice for a lease that fails together with the cluster network.
 pub(super) const SEPARATE_STORAGE: &str =
@@ -87,6 +90,19 @@ struct Proof {
 enum Answering {
     All,
     ExceptCards,
+    /// Devices of an unknown kind fail too.
+    OnlyIndependent,
+}
+
+impl Answering {
+    fn includes(self, device: &FencingDevice<'_>) -> bool {
+        let is_among = |parts: &[&str]| parts.iter().any(|part| device.agent().contains(part));
+        match self {
+            Self::All => true,
+            Self::ExceptCards => !is_among(&CARDS),
+            Self::OnlyIndependent => !is_among(&CARDS) && is_among(&INDEPENDENT),
+        }
+    }
 }
 
 struct Judge<'a> {
@@ -110,7 +126,7 @@ pub fn outages(cib: &Cib, ring: RingFacts, lease: LeaseFacts, fencings: &[FenceR
     }
     let waits = "no host is reset. VMs wait for their disks, and go on";
     vec![
-        judge.lost(OutageKind::HostPower, Answering::ExceptCards),
+        judge.host_power(),
         judge.network(),
         outage(OutageKind::San, waits, None, ""),
         judge.lost(OutageKind::HostCables, Answering::All),
@@ -122,10 +138,6 @@ pub fn outages(cib: &Cib, ring: RingFacts, lease: LeaseFacts, fencings: &[FenceR
 
 fn outage(failure: OutageKind, outcome: impl Into<String>, after_ms: Option<u64>, hint: &str) -> Outage {
     Outage { failure, outcome: outcome.into(), after_ms, hint: hint.to_owned() }
-}
-
-fn is_card(device: &FencingDevice<'_>) -> bool {
-    CARDS.iter().any(|part| device.agent().contains(part))
 }
 
 impl Proof {
@@ -155,7 +167,7 @@ impl Judge<'_> {
         let (cib, mut after_ms, mut is_limit) = (self.cib, self.ring.detection_ms, false);
         for level in hafen_analysis::budget::levels_for(cib, host) {
             let fails = |device: &FencingDevice<'_>| {
-                device.agent().contains("meatware") || answering == Answering::ExceptCards && is_card(device)
+                device.agent().contains("meatware") || !answering.includes(device)
             };
             if level.iter().any(|device| device.is_watchdog()) {
                 break;
@@ -206,6 +218,21 @@ impl Judge<'_> {
             ),
             None => outage(failure, "its VMs wait until a person confirms that it is off", None, ADD_DISK),
         }
+    }
+
+    /// The outcome of a lost power supply. If it depends on a device of an unknown kind, it names that condition.
+    fn host_power(&self) -> Outage {
+        let likely = self.lost(OutageKind::HostPower, Answering::ExceptCards);
+        let certain = self.proof(Answering::OnlyIndependent);
+        if certain == self.proof(Answering::ExceptCards) {
+            return likely;
+        }
+        let (otherwise, hint) = match certain {
+            Some(proof) => (proof.words(), ""),
+            None => ("they wait until a person confirms that it is off".to_owned(), ADD_DISK),
+        };
+        let outcome = format!("{}, if its fence device still answers. Otherwise {otherwise}", likely.outcome);
+        Outage { outcome, hint: hint.to_owned(), ..likely }
     }
 
     /// The outcome when no host reaches another.
@@ -388,5 +415,18 @@ mod tests {
         };
         assert_eq!((with_watchdog(3)[0].after_ms, with_watchdog(2)[0].after_ms), (Some(37_000), None));
         assert!(with_watchdog(3)[1].outcome.contains("are reset") && with_watchdog(1).is_empty());
+    }
+
+    #[test]
+    fn a_device_of_an_unknown_kind_may_lose_power_with_its_host() {
+        let power = |agent, has_lease| plain(&cluster(2, &[agent], has_lease), RING).remove(0);
+        let alone = power("x", false);
+        assert!(alone.outcome.contains("still answers. Otherwise they wait") && alone.hint == ADD_DISK);
+        let backed = power("x", true);
+        assert!(backed.outcome.ends_with("fenced by the lease") && backed.hint.is_empty(), "{backed:?}");
+        assert!(power("apc_snmp", false).outcome.ends_with("fenced by apc_snmp"));
+        for card in ["ipmilan", "redfish", "ilo5", "idrac"] {
+            assert_eq!(power(card, false).after_ms, None, "{card}");
+        }
     }
 }
