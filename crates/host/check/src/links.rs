@@ -19,7 +19,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
         without_cluster(situation, lines);
         return;
     };
-    tcp(situation, lines);
+    tcp(situation, conf, lines);
     udp(situation, conf, lines);
     mtus(situation, conf, lines);
     shared(situation, conf, lines);
@@ -81,7 +81,18 @@ fn listed(words: &BTreeSet<String>) -> String {
     words.iter().cloned().collect::<Vec<_>>().join(", ")
 }
 
-fn tcp(situation: &CheckInput, lines: &mut CheckResults) {
+/// Returns the path of the disk through which a link leads.
+fn disk_of(conf: &CorosyncConf, link: u8) -> Option<String> {
+    conf.disk_link().filter(|disk| disk.link == link).map(|disk| disk.path)
+}
+
+fn disk_hint(path: &str) -> String {
+    format!(
+        "Check that {path} is intact, and that both hosts can write it. `journalctl -u hafen` shows errors"
+    )
+}
+
+fn tcp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
     let mut tried = 0;
     // An unreachable host is reported once, not for each path to it.
     let answering = situation.measures.iter().filter(|measure| !is_silent(situation, &measure.to));
@@ -92,6 +103,16 @@ fn tcp(situation: &CheckInput, lines: &mut CheckResults) {
     // Report each direction separately, since a firewall sits at one end.
     for measure in failed {
         let why = measure.failure.clone().unwrap_or_else(|| "no answer".to_owned());
+        // While the disk carries Corosync's packets, only a host's own packet filter can drop the others.
+        let is_up = situation.facts.check.links.iter().any(|one| one.link == measure.link && one.connected);
+        if let Some(path) = disk_of(conf, measure.link).filter(|_| !is_up) {
+            let what = format!(
+                "from {} to {} on link {}, through the lease disk {path}: {why}",
+                measure.from, measure.to, measure.link
+            );
+            lines.error(Topic::Ports, what, disk_hint(&path));
+            continue;
+        }
         lines.error(
             Topic::Ports,
             format!(
@@ -133,24 +154,19 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
             }
             let port = udp_port(conf, link.link);
             let to = name(link.to);
-            let hint = match conf.disk_link().filter(|disk| disk.link == link.link) {
-                Some(disk) => format!(
-                    "Check that both hosts can write {}. `journalctl -u hafen` shows errors",
-                    disk.path
-                ),
-                None => format!(
-                    "Open UDP port {port} between {} and {to} in both firewalls; check the cable and switch of link {}",
-                    facts.name, link.link
+            let (way, hint) = match disk_of(conf, link.link) {
+                Some(path) => (format!("through the lease disk {path}"), disk_hint(&path)),
+                None => (
+                    format!("UDP {port}"),
+                    format!(
+                        "Open UDP port {port} between {} and {to} in both firewalls; check the cable and switch of link {}",
+                        facts.name, link.link
+                    ),
                 ),
             };
-            lines.error(
-                Topic::Ports,
-                format!(
-                    "Corosync on {} has no connection to {to} on link {} (UDP {port})",
-                    facts.name, link.link
-                ),
-                hint,
-            );
+            let what =
+                format!("Corosync on {} has no connection to {to} on link {} ({way})", facts.name, link.link);
+            lines.error(Topic::Ports, what, hint);
         }
     }
     let has_links = conf.transport() == Ok(TotemTransport::Knet) && nodes.len() > 1;
