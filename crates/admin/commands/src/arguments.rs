@@ -116,7 +116,10 @@ pub(crate) enum Command {
     /// Manage the networks between the hosts
     Link {
         #[command(subcommand)]
-        command: LinkCommand,
+        command: Option<LinkCommand>,
+        /// Print the list as JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Manage the certificates of the hosts
     Pki {

@@ -3,6 +3,7 @@
 pub mod disk;
 pub mod dlm;
 pub mod fallback;
+pub mod list;
 pub mod remove;
 pub mod sctp;
 

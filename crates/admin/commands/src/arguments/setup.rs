@@ -133,6 +133,13 @@ pub(crate) enum PkiCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum LinkCommand {
+    /// List the links, with their state as this host sees it (the default)
+    #[command(after_help = "Example:\n  hafen link list")]
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Add a network for the cluster while it runs
     #[command(after_help = "Examples:\n  hafen link add 10.0.1.0/24\n  \
         hafen link add 10.0.1.0/24 --address host3=10.0.1.33       # host3 is off, or has several addresses there\n  \

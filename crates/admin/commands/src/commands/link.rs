@@ -8,12 +8,18 @@ use hafen_system::corosync_conf::FallbackKind;
 use hafen_system::{Host, local_daemon};
 
 use super::setup::{print_notes, this_host};
+use super::table::fitted;
 use crate::arguments::{LinkCommand, QuorumDeviceCommand};
 use crate::exit::WrongInput;
 
-pub(super) fn run(command: LinkCommand) -> anyhow::Result<ExitCode> {
+pub(super) fn run(command: Option<LinkCommand>, json: bool) -> anyhow::Result<ExitCode> {
+    let command = command.unwrap_or(LinkCommand::List { json });
+    if json && !matches!(command, LinkCommand::List { .. }) {
+        return Err(WrongInput("--json is only for the list, `hafen link list --json`".to_owned()).into());
+    }
     let host = this_host()?;
     match command {
+        LinkCommand::List { json: own } => print_list(&host, json || own)?,
         LinkCommand::Add { network: Some(network), addresses, storage, .. } => {
             let kind = storage.then_some(FallbackKind::Storage);
             print_added(&host, &link::add(&host, &network, &addresses.into_iter().collect(), kind)?);
@@ -42,6 +48,24 @@ pub(super) fn run(command: LinkCommand) -> anyhow::Result<ExitCode> {
         LinkCommand::Carry => link::disk::carrier::run(&host)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn print_list(host: &Host, json: bool) -> anyhow::Result<()> {
+    let links = link::list::list(host)?;
+    if json {
+        outln!("{}", serde_json::to_string_pretty(&links)?);
+        return Ok(());
+    }
+    let mut rows = vec![["LINK", "NETWORK", "KIND", "STATE"].map(str::to_owned)];
+    for one in links {
+        let to =
+            if one.down_to.is_empty() { String::new() } else { format!(" to {}", one.down_to.join(", ")) };
+        rows.push([one.link.to_string(), one.network, one.kind.to_owned(), format!("{}{to}", one.state)]);
+    }
+    for line in fitted(&rows) {
+        outln!("{line}");
+    }
+    Ok(())
 }
 
 fn print_added(host: &Host, added: &AddedLink) {

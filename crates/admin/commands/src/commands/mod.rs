@@ -55,7 +55,7 @@ pub fn run(
         Command::Token { lifetime, remote } => setup::token(&lifetime, remote),
         Command::Leave { last, removed, assume_yes } => setup::leave(last, removed, assume_yes.yes),
         Command::Remove { targets, keep_keys } => setup::remove(&targets, keep_keys, connection),
-        Command::Link { command } => link::run(command),
+        Command::Link { command, json } => link::run(command, json),
         Command::Pki { command } => pki::run(command),
         Command::Files { command, json } => files::run(command, json),
         Command::Shell { words } => Ok(services.shell(words)),
