@@ -169,10 +169,15 @@ fn format(path: &Path, area: &[u8], expected: &DiskContent) -> Result<(), HostEr
         services::output(Path::new("wipefs"), &["--all", &name], inspect::TOOL_TIMEOUT)?;
     }
     let disk = match expected {
-        DiskContent::Missing => SharedDisk::create_file(path, DISK_BYTES_MINIMUM),
-        _ => SharedDisk::open(path),
+        DiskContent::Missing => SharedDisk::create_file(path, DISK_BYTES_MINIMUM).map_err(|error| {
+            HostError::input(
+                format!("{name} does not exist, and could not be created: {error}"),
+                "Check the name. A new file needs a folder that all hosts can write",
+            )
+        })?,
+        _ => SharedDisk::open(path).map_err(HostError::system("write", path))?,
     };
-    disk.and_then(|disk| disk.write(0, area)).map_err(HostError::system("write", path))
+    disk.write(0, area).map_err(HostError::system("write", path))
 }
 
 fn discard(path: &Path, disk_id: &str, deletes: bool) -> Result<(), HostError> {
@@ -257,5 +262,13 @@ mod tests {
         for signature in [Some(Content::Replica), None] {
             assert!(matches!(with_signature(DiskContent::Empty, signature), DiskContent::Other(_)));
         }
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_created_is_reported_as_missing() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let too_long = folder.path().join("x".repeat(300));
+        let error = format(&too_long, &[], &DiskContent::Missing).expect_err("no such name").to_string();
+        assert!(error.contains("does not exist, and could not be created"), "{error}");
     }
 }
