@@ -114,7 +114,7 @@ pub use rights::{administers, refuse_beyond_role};
 pub use site_tasks::{ApplyFix, ApplySite, ControlWorker, WorkerOrder, WorkerReport, WorkerState};
 pub use snapshot::{ClusterSnapshot, condition_of_host, host_state_label, is_fence_device};
 pub use switches::{Switch, UnaffectedMember, switch};
-pub use timing_limits::{OutOfRange, timings_out_of_range};
+pub use timing_limits::{OutOfRange, timings_out_of_range, zero_watchdog_timeout};
 pub use users::{Accounts, HostAccounts, grant, without_role};
 pub use validity::{conforms, would_start_twice};
 pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, ValueKind, resource_element};

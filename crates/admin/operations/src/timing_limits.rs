@@ -85,15 +85,25 @@ pub fn timings_out_of_range(cib: &Cib) -> Vec<OutOfRange> {
     limits.into_iter().filter_map(out_of_range).collect()
 }
 
+/// Returns a warning if the cluster relies on watchdogs that a timeout of 0 switches off.
+#[must_use]
+pub fn zero_watchdog_timeout(cib: &Cib) -> Option<&'static str> {
+    (cib.counts_on_watchdog() && cib.property_duration_ms(WATCHDOG) == 0).then_some(
+        "watchdog-timeout is 0, so no watchdog resets a host without quorum. It still counts as off after \
+         stonith-watchdog-timeout, and its VMs can run twice",
+    )
+}
+
 /// Refuses a change that sets a timing to a value out of range. Returns warnings for those that it tolerates, and for those whose
 /// range the change has moved.
 pub(crate) fn check_timings(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
     let (known, mut found) = (timings_out_of_range(before), timings_out_of_range(after));
     found.retain(|one| !known.contains(one));
     let is_set = |property: &str| before.configured_property(property) != after.configured_property(property);
+    let zero = zero_watchdog_timeout(after).filter(|_| zero_watchdog_timeout(before).is_none());
     match found.iter().find(|one| is_set(one.property) && !TOLERATED.contains(&one.property)) {
         Some(wrong) => Err(wrong.refusal()),
-        None => Ok(found.iter().map(OutOfRange::warning).collect()),
+        None => Ok(found.iter().map(OutOfRange::warning).chain(zero.map(str::to_owned)).collect()),
     }
 }
 
@@ -139,5 +149,13 @@ mod tests {
         assert_eq!(timings_out_of_range(&before).len(), 1);
         assert!(check_timings(&before, &with(&before, "batch-limit", "3")).is_ok_and(|all| all.is_empty()));
         assert!(check_timings(&before, &with(&before, WATCHDOG, "3s")).is_ok());
+    }
+
+    #[test]
+    fn a_watchdog_timeout_of_zero_is_warned_of_while_watchdogs_fence() {
+        let before = with(&Cib::new(), "stonith-watchdog-timeout", "34s");
+        let warnings = check_timings(&before, &with(&before, WATCHDOG, "0"));
+        assert!(warnings.is_ok_and(|all| all.concat().contains("can run twice")));
+        assert_eq!(zero_watchdog_timeout(&with(&Cib::new(), WATCHDOG, "0")), None);
     }
 }

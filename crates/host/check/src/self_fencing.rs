@@ -1,7 +1,7 @@
 //! Checks of the lease and of the watchdogs that the cluster relies on, and the reaction to each kind of failure.
 
 use hafen_operations::self_fencing::outages;
-use hafen_operations::{Urgency, timings_out_of_range};
+use hafen_operations::{Urgency, timings_out_of_range, zero_watchdog_timeout};
 
 use crate::{CheckInput, CheckResults, Level, Topic, detection};
 
@@ -22,6 +22,9 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     }
     for one in timings_out_of_range(cib) {
         lines.warning(Topic::Fencing, one.warning(), "Correct it with `hafen crm configure edit`");
+    }
+    if let Some(what) = zero_watchdog_timeout(cib) {
+        lines.error(Topic::Protection, what, "Run `hafen fence change watchdog watchdog-timeout=5s`");
     }
     if let Some(disk) = cib.lease_disk().filter(|_| cib.counts_on_lease() && daemon.lease.is_empty()) {
         lines.ok_unless_reported(Topic::Fencing, format!("the hosts renew their leases on {disk}"));
