@@ -99,8 +99,8 @@ pub struct FencingChoice {
 /// by the lease alone.
 ///
 /// A member may use a device unless a location constraint bans the device from it. The member that can run the earliest level
-/// wins. Ties go to one that is not the target (but see `prefers_target`), then to one where the device is started, then to the
-/// coordinator, then to the lowest node ID.
+/// wins. Ties go to one that is not the target (but see `prefers_target`), then to one that can go on to the lease, then to
+/// one where the device is started, then to the coordinator, then to the lowest node ID.
 ///
 /// # Errors
 ///
@@ -125,6 +125,10 @@ pub fn choose(
             first_level: first.index,
             is_wrong_side: prefers_target(situation, first, action)
                 != uname.eq_ignore_ascii_case(target_uname),
+            lacks_lease: !usable
+                .iter()
+                .flat_map(|level| &level.devices)
+                .any(|one| matches!(one, Device::Lease(_))),
             is_not_started: !first.devices.iter().any(|one| situation.facts.is_started(one.id(), uname)),
             is_not_coordinator: host != situation.coordinator,
             host,
@@ -152,6 +156,7 @@ pub fn attempts_maximum(cib: &Cib) -> u32 {
 struct Preference {
     first_level: u32,
     is_wrong_side: bool,
+    lacks_lease: bool,
     is_not_started: bool,
     is_not_coordinator: bool,
     host: HostId,

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::ProofLevel;
-use hafen_api::lease::{HostLease, LeaseState, Timings};
+use hafen_api::lease::{DiskState, HostLease, LeaseState, Timings};
 use hafen_cib::views::LeaseActivation;
 use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
@@ -36,6 +36,17 @@ impl Node {
 
     pub(super) fn holds_lease(&self, record: &HostRecord) -> bool {
         is_member(record) && self.lease_of(record).is_some_and(|lease| lease.state.is_held())
+    }
+
+    /// Returns the other members that hold a lease. One without the disk proves nothing until that returns, so it counts only if
+    /// none has the disk.
+    fn provers_of(&self, uname: &str) -> Vec<String> {
+        let holders =
+            || self.replica.hosts.values().filter(|one| one.uname != uname && self.holds_lease(one));
+        let has_disk =
+            |one: &HostRecord| self.lease_of(one).is_some_and(|own| own.disk == DiskState::Working);
+        let is_readable = holders().any(has_disk);
+        holders().filter(|one| !is_readable || has_disk(one)).map(|one| one.uname.clone()).collect()
     }
 
     /// Returns the lease as a fencing level for a target, or the reason why it is none. `None` without a lease disk.
@@ -68,9 +79,7 @@ impl Node {
             if !is_bound && !is_idle || record.unguarded_arrival().is_some() {
                 return Err(format!("does not count, because {uname} has none"));
             }
-            let holders =
-                self.replica.hosts.values().filter(|one| one.uname != uname && self.holds_lease(one));
-            let holders: Vec<String> = holders.map(|one| one.uname.clone()).collect();
+            let holders = self.provers_of(uname);
             if holders.is_empty() {
                 return Err("needs another member that holds one".to_owned());
             }

@@ -122,3 +122,16 @@ fn the_last_host_of_three_may_give_its_lease_up_when_it_has_stopped_its_vms() {
     world.until("host1 is idle", |world| order(world, 1).without_quorum && order(world, 1).runs_nothing);
     assert_eq!(order(&world, 1).alone, None, "the other two may be running");
 }
+
+#[test]
+fn a_member_with_the_disk_fences_by_the_lease() {
+    for (stalled, action) in [(1, "lease"), (2, "lease"), (1, "reboot"), (2, "reboot")] {
+        let mut world = three_active();
+        report_disk(&mut world, stalled, DiskState::Stalled);
+        world.fencing_hangs = true;
+        world.ask(1, Request::Fence { host: "host3".into(), action: action.into(), origin: "a test".into() });
+        world.pass(2_000);
+        let by: Vec<HostId> = world.node(1).replica().fencings.values().map(|start| start.by.host).collect();
+        assert_eq!(by, [HostId(3 - stalled)], "{action}: {}", world.story());
+    }
+}
