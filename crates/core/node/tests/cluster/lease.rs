@@ -307,3 +307,29 @@ fn an_operator_can_proceed_without_the_other_host_and_the_lease_disk() {
     let is_free = |world: &World| matches!(&order(world, 2).setup, Setup::Use(settings) if !settings.counts);
     world.until("the lease no longer counts", is_free);
 }
+
+#[test]
+fn the_status_offers_to_proceed_only_if_the_lease_does_not_decide() {
+    let offers =
+        |world: &World| world.node(2).advice().contains(&Advice::ProceedWithout { host: "host1".into() });
+    let (mut world, id) = one_returns();
+    for state in [LeaseState::Acquiring, LeaseState::Held] {
+        report(&mut world, 2, state, |_| ());
+        let status = format!("{:?}", world.status(2));
+        assert!(
+            !offers(&world) && status.contains("whether host1 is off, which takes about 34 s"),
+            "{status}"
+        );
+        assert!(!status.contains("until a majority"), "{status}");
+    }
+    world.pass(70_000);
+    report(&mut world, 2, LeaseState::Held, |report| report.own.network = true);
+    assert!(offers(&world), "the verdict is overdue");
+    report(&mut world, 2, LeaseState::Held, |report| report.own.disk = DiskState::Stalled);
+    assert!(offers(&world));
+    report(&mut world, 2, LeaseState::Held, |_| ());
+    assert!(!offers(&world), "the wait begins again with the disk");
+    let blocked = Verdict::Blocked(Obstacle::Alone);
+    report(&mut world, 2, LeaseState::Held, |report| report.verdicts = [(id, blocked)].into());
+    assert!(offers(&world));
+}

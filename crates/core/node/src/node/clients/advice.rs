@@ -21,6 +21,12 @@ impl AdviceList {
 }
 
 impl Node {
+    /// Advises to proceed without an absent host, unless the lease is about to do that safely.
+    pub(crate) fn way_out_without(&self, host: &str, advice_list: &mut AdviceList) -> String {
+        self.lease_watch_note()
+            .unwrap_or_else(|| advice_list.add(Advice::ProceedWithout { host: host.to_owned() }))
+    }
+
     /// Describes what a partition without quorum waits for: the absent hosts, and how to proceed if they are off for good. A host
     /// that sees no other may itself be the one that is cut off.
     pub(super) fn without_quorum(&self, advice_list: &mut AdviceList) -> String {
@@ -35,6 +41,9 @@ impl Node {
         let names = absent.iter().map(|(_, uname)| uname.as_str()).collect::<Vec<_>>().join(", ");
         let situation = if absent.len() + 1 == configured.len() {
             let network_hint = advice_list.add(Advice::LookAtNetwork);
+            if let Some(note) = self.lease_watch_note() {
+                return format!("{network_hint} {note}");
+            }
             format!(
                 "{network_hint} Nothing starts here until a majority of the hosts is back ({names} are missing)."
             )

@@ -114,10 +114,7 @@ impl Node {
                 let held = self.fencer.held_back().iter();
                 let reasons = held.map(|(&host, why)| {
                     let host = self.replica.uname(host);
-                    format!(
-                        "{why}. Start {host}. {}",
-                        advice_list.add(Advice::ProceedWithout { host: host.clone() })
-                    )
+                    format!("{why}. Start {host}. {}", self.way_out_without(&host, advice_list))
                 });
                 reasons.collect::<Vec<String>>().join("; ")
             }

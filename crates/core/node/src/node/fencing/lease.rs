@@ -46,6 +46,8 @@ pub(crate) struct LeaseLink {
     /// The ID of the request to watch the other host of two.
     watch: Option<String>,
     is_watch_done: bool,
+    /// Since when the executor has been able to watch, while the verdict is open.
+    watching_since_ms: Option<u64>,
     /// The number of IDs and of periods alone so far.
     last_number: u64,
     pub(super) survival: Survival,
@@ -89,6 +91,15 @@ impl LeaseLink {
     fn watch_verdict(&self) -> Option<Verdict> {
         self.verdict(self.watch.as_ref()?)
     }
+
+    fn time_watch(&mut self, now_ms: u64) {
+        let is_able = self.report.as_ref().is_some_and(|report| {
+            let own = &report.own;
+            own.disk == DiskState::Working && (own.state.is_held() || own.state == LeaseState::Acquiring)
+        });
+        let is_open = self.watch.is_some() && !self.is_watch_done && self.watch_verdict().is_none();
+        self.watching_since_ms = (is_able && is_open).then_some(self.watching_since_ms.unwrap_or(now_ms));
+    }
 }
 
 /// Returns the last report of a host's executor.
@@ -111,6 +122,7 @@ impl Node {
         self.ask_for_suspension();
         self.doubt_own_state();
         self.step_watch();
+        self.lease.time_watch(self.now.monotonic_ms);
         // A number from the clock is not one that an earlier daemon has used.
         let fresh = self.now.monotonic_ms.max(self.lease.last_number + 1);
         self.lease.alone_since_ms = self.is_last_host().then(|| self.lease.alone_since_ms.unwrap_or(fresh));
@@ -293,6 +305,20 @@ impl Node {
         let name = self.replica.uname(other);
         let event = self.log(events::starts_without(&name));
         self.planner.request_replan(Cause::of_event(format!("{name} is silent on the lease disk"), event));
+    }
+
+    /// Describes the watch of the other host, unless it cannot succeed or is overdue. Until then an operator need not act.
+    pub(crate) fn lease_watch_note(&self) -> Option<String> {
+        let (since_ms, (_, other)) = (self.lease.watching_since_ms?, self.other_hosts().next()?);
+        let watchdog_ms = self.lease.report.as_ref()?.own.watchdog_ms;
+        let takeover_ms = hafen_api::lease_timings(self.replica.cib()).effective(watchdog_ms).takeover_ms();
+        (self.now.monotonic_ms < since_ms + takeover_ms * 2).then(|| {
+            format!(
+                "The lease is checking whether {} is off, which takes about {} s. If it is, this host goes on by itself",
+                other.uname,
+                takeover_ms.div_ceil(1000)
+            )
+        })
     }
 
     /// Whether the lease permits one host of two to commit a change that only its own disk has. An operator's confirmation that the

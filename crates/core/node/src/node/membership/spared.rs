@@ -10,7 +10,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_api::Advice;
 use hafen_api::lease::{ProofKind, ProofRequest, Verdict};
 use hafen_ownership::{LedgerOperation, OperationKind};
 use hafen_protocol::message::{Execute, Hello, HostStatus};
@@ -172,7 +171,7 @@ impl Node {
 
     pub(crate) fn doubted_host_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
         let (me, other) = (&self.identity.uname, self.doubted_host()?);
-        let way_out = advice_list.add(Advice::ProceedWithout { host: other.to_owned() });
+        let way_out = self.way_out_without(other, advice_list);
         Some(format!(
             "{me} has been without a lease, so {other} may have gone on without it. No VM starts until the lease disk shows that \
              {other} is off, or Hafen runs there. {way_out}"

@@ -365,7 +365,7 @@ impl Node {
         let away = self.replica.configured.iter().filter(|(host, _)| !ring.contains(host));
         let names: Vec<&str> = away.map(|(_, uname)| uname.as_str()).collect();
         let (first, me) = (names.first()?, &self.identity.uname);
-        let way_out = advice_list.add(Advice::ProceedWithout { host: (*first).to_owned() });
+        let way_out = self.way_out_without(first, advice_list);
         Some(format!(
             "the configuration cannot be changed yet: {me} has met no majority of the hosts since its daemon started, so it may \
              have missed changes. Start {}. {way_out}",
