@@ -45,20 +45,31 @@ pub enum DrillResult {
 
 impl Cluster {
     /// Fences a host and waits for the result. Returns `None` if that takes longer than `limit`. Refuses if a second host would
-    /// lose its lease.
+    /// lose its lease, or if the fencing could not begin now.
     pub fn fence(&mut self, host: &str, how: Fence, limit: Duration) -> Result<Option<FenceRecord>, Failure> {
-        if how != Fence::On
-            && let Some(warning) = second_reset_warning(&self.running()?.status()?, host)
-        {
-            return Err(Failure::Machine(format!(
-                "{warning}. Repair the storage first, or accept that with `hafen fence now {host}`"
-            )));
+        if how != Fence::On {
+            self.may_fence_now(host)?;
+            if let Some(warning) = second_reset_warning(&self.running()?.status()?, host) {
+                return Err(Failure::Machine(format!(
+                    "{warning}. Repair the storage first, or accept that with `hafen fence now {host}`"
+                )));
+            }
         }
-        self.fence_despite_warning(host, how, limit)
+        self.order_fencing(host, how, limit)
     }
 
     /// Like [`Self::fence`], for a user who has confirmed the [`second_reset_warning`].
     pub fn fence_despite_warning(
+        &mut self,
+        host: &str,
+        how: Fence,
+        limit: Duration,
+    ) -> Result<Option<FenceRecord>, Failure> {
+        self.may_fence_now(host)?;
+        self.order_fencing(host, how, limit)
+    }
+
+    fn order_fencing(
         &mut self,
         host: &str,
         how: Fence,

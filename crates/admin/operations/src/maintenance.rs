@@ -196,7 +196,11 @@ impl Cluster {
     pub fn schedule_maintenance(&mut self, job: &Job) -> Result<Schedule, Failure> {
         let cib = self.cib(false)?;
         job.hosts.iter().try_for_each(|host| crate::known_host(&cib, host))?;
-        steps::schedule(job, &mut ClusterObserver::new(self, String::new()))
+        let mut schedule = steps::schedule(job, &mut ClusterObserver::new(self, String::new()))?;
+        if job.goal != Goal::Drain && job.reboot != RebootPolicy::Never {
+            schedule.warnings.extend(crate::self_fencing::reboot_warning(&self.running()?.status()?));
+        }
+        Ok(schedule)
     }
 }
 

@@ -6,6 +6,7 @@ mod facts;
 mod lease;
 mod outages;
 mod timings;
+mod waits;
 mod watchdog;
 
 use std::thread;
@@ -25,6 +26,7 @@ pub use facts::LeaseFacts;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub(crate) use timings::refuse_short_lease;
+pub(crate) use waits::reboot_warning;
 pub use watchdog::{
     ChosenWatchdog, InspectWatchdogs, LoadWatchdogDriver, SuspendFeeding, UseWatchdog, Watchdog,
     WatchdogOptions, WatchdogSetup, WatchdogSurvey,

@@ -177,6 +177,10 @@ fn now(
     let mut client = connect_for_fencing(connection)?;
     let status = client.status()?;
     check_host(&status, host)?;
+    let mut cluster = cluster_of(client, &format!("fence now {host}"));
+    if let Some(note) = cluster.may_fence_now(host)? {
+        eprint!("{}", wrapped("", &note));
+    }
     let warning = second_reset_warning(&status, host);
     if let Some(warning) = &warning {
         eprint!("{}", wrapped("", &format!("Warning: {warning}. Its VMs would crash too.")));
@@ -186,7 +190,6 @@ fn now(
         format!("{} {host} is {fate} at once, without stopping anything.", what_runs(&status, host));
     confirm(confirmation, host, &question, host)?;
     let how = if off { Fence::Off } else { Fence::Reboot };
-    let mut cluster = cluster_of(client, &format!("fence now {host}"));
     let record = match warning {
         Some(_) => cluster.fence_despite_warning(host, how, FENCING_TIMEOUT)?,
         None => cluster.fence(host, how, FENCING_TIMEOUT)?,
