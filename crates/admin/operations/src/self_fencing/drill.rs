@@ -92,7 +92,8 @@ fn must_be_empty(status: &StatusReport, host: &str) -> Result<(), Failure> {
     let absent: Vec<&String> =
         status.hosts.iter().filter(|one| !one.is_member()).map(|one| &one.name).collect();
     let is_standby = status.hosts.iter().any(|one| one.name == host && one.state == NodeState::Standby);
-    let runs = status.resources.iter().any(|one| one.hosts.iter().any(|name| name == host));
+    let running = status.resources.iter().filter(|one| one.hosts.iter().any(|name| name == host));
+    let running: Vec<&String> = running.map(|one| &one.id).collect();
     Err(refusal(match () {
         () if status.host == host => {
             format!("{host} cannot watch its own reset. Run the drill on another host")
@@ -100,8 +101,12 @@ fn must_be_empty(status: &StatusReport, host: &str) -> Result<(), Failure> {
         () if !absent.is_empty() => {
             format!("a drill needs all hosts, and Hafen does not run on {}", names(&absent))
         }
-        () if !is_standby || runs => format!(
-            "if the watchdog of {host} did not fire, its VMs would run twice. First empty it with `hafen node standby {host}`"
+        () if !running.is_empty() => format!(
+            "if the watchdog of {host} did not fire, {} would run twice. First empty it with `hafen node standby {host}`",
+            names(&running)
+        ),
+        () if !is_standby => format!(
+            "{host} is not in standby, so a VM could start there during the drill. First run `hafen node standby {host}`"
         ),
         () => return refuse_second_reset(status, host),
     }))
@@ -208,8 +213,10 @@ mod tests {
             must_be_empty(&status, target).err().map(|error| error.to_string()).unwrap_or_default()
         };
         assert_eq!(refusal(NodeState::Standby, NodeState::Online, "h3", "h2"), "");
-        assert!(refusal(NodeState::Standby, NodeState::Online, "h2", "h2").contains("hafen node standby h2"));
-        assert!(refusal(NodeState::Online, NodeState::Online, "h3", "h2").contains("hafen node standby h2"));
+        let busy = refusal(NodeState::Standby, NodeState::Online, "h2", "h2");
+        assert!(busy.contains("would run twice") && busy.contains("hafen node standby h2"), "{busy}");
+        let idle = refusal(NodeState::Online, NodeState::Online, "h3", "h2");
+        assert!(idle.contains("h2 is not in standby") && idle.contains("hafen node standby h2"), "{idle}");
         assert!(refusal(NodeState::Standby, NodeState::Offline, "h1", "h2").contains("does not run on h3"));
         assert!(refusal(NodeState::Standby, NodeState::Online, "h3", "h1").contains("on another host"));
     }
