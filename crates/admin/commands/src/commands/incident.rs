@@ -6,7 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_cib::text::printable;
 use hafen_operations::Cluster;
-use hafen_operations::timeline::{Facts, HostLog, IncidentSummary, Timeline, span};
+use hafen_operations::timeline::{Facts, HostLog, Incident, IncidentSummary, Timeline, span};
 
 use super::alarm::utc;
 use super::table::fitted;
@@ -19,7 +19,9 @@ pub(super) fn run(command: IncidentCommand, connection: &ConnectionOptions) -> a
     let summaries: Vec<&IncidentSummary> = timeline.incidents.iter().map(|one| &one.summary).collect();
     match command {
         IncidentCommand::List { json: true } => outln!("{}", serde_json::to_string_pretty(&summaries)?),
-        IncidentCommand::List { .. } => out!("{}", printable(&listing(&summaries, timeline.since_ms))),
+        IncidentCommand::List { .. } => {
+            out!("{}", printable(&listing(&timeline.incidents, timeline.since_ms)))
+        }
         IncidentCommand::Show { id, json } => {
             let found = id.as_ref().map_or(timeline.incidents.first(), |id| timeline.incident(id));
             let incident = found.ok_or_else(|| {
@@ -53,14 +55,17 @@ fn read(connection: &ConnectionOptions) -> anyhow::Result<(Timeline, Facts)> {
     Ok((timeline, facts))
 }
 
-fn listing(incidents: &[&IncidentSummary], since_ms: u64) -> String {
+fn listing(incidents: &[Incident], since_ms: u64) -> String {
     if incidents.is_empty() {
         return format!("No incidents since {}.\n", utc(since_ms));
     }
     let mut rows = vec![["ID", "BEGAN", "DURATION", "INCIDENT"].map(str::to_owned)];
-    for one in incidents.iter().rev() {
-        let duration =
-            one.ended_ms.map_or_else(|| "ongoing".to_owned(), |ended_ms| span(ended_ms - one.began_ms));
+    for Incident { summary: one, is_truncated, .. } in incidents.iter().rev() {
+        let duration = match one.ended_ms {
+            None => "ongoing".to_owned(),
+            Some(_) if *is_truncated => "unknown".to_owned(),
+            Some(ended_ms) => span(ended_ms - one.began_ms),
+        };
         rows.push([one.id.clone(), utc(one.began_ms), duration, format!("{}. {}", one.title, one.impact)]);
     }
     fitted(&rows).join("\n") + "\n"

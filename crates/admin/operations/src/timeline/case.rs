@@ -20,6 +20,8 @@ pub(super) enum StepKind {
     FenceFailed,
     FenceHeld,
     AwaitsReset,
+    /// It is logged at the next boot.
+    WatchdogReset,
     Fenced,
     Confirmed,
     PowerOnFailed,
@@ -158,6 +160,17 @@ impl<'a> Case<'a> {
             self.hosts.len() - 1
         });
         &mut self.hosts[index]
+    }
+
+    /// Counts a host's resources as down since its loss, unless it has logged their stop. No log shows when the host went off.
+    pub(super) fn date_back_to_loss(&mut self, host: &str) {
+        let stops =
+            self.steps.iter().find(|step| step.kind == StepKind::Stopped && step.hosts.contains(&host));
+        for outage in self.outages.iter_mut().filter(|outage| outage.from == host) {
+            if stops.is_none_or(|step| !step.resources.contains(&outage.resource)) {
+                outage.down_since_ms = Some(outage.down_since_ms.unwrap_or(u64::MAX).min(outage.noticed_ms));
+            }
+        }
     }
 
     pub(super) fn without_quorum(&self) -> Option<Minority> {

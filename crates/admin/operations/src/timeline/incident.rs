@@ -192,6 +192,7 @@ impl Incident {
         let began = if self.is_truncated { "First logged event" } else { "Began" };
         let _ = writeln!(text, "- {began}: {}", utc(*began_ms));
         let _ = match ended_ms.zip(self.ending.as_ref()) {
+            Some((at_ms, ending)) if self.is_truncated => writeln!(text, "- Ended: {}. {ending}", utc(at_ms)),
             Some((at_ms, ending)) => {
                 writeln!(text, "- Ended: {}, after {}. {ending}", utc(at_ms), span(at_ms - began_ms))
             }
@@ -412,6 +413,7 @@ fn describe(step: &Step<'_>, fencings: &[FenceRecord]) -> (Tone, String) {
         StepKind::FenceFailed => (Tone::Bad, format!("Fencing of {hosts} failed{}", times(step.count))),
         StepKind::FenceHeld => (Tone::Warning, format!("Fencing of {hosts} was held back")),
         StepKind::AwaitsReset => (Tone::Warning, format!("Hafen asked for a manual reset of {hosts}")),
+        StepKind::WatchdogReset => (Tone::Warning, format!("{hosts} booted after a reset by its watchdog")),
         StepKind::Fenced => match record().and_then(|record| record.proof) {
             Some(ProofLevel::OffVerified) => (Tone::Good, format!("{hosts} was fenced; power-off confirmed")),
             Some(ProofLevel::Human) => {

@@ -52,6 +52,8 @@ struct Replay<'a> {
     changed_ms: u64,
     /// The time at which the cluster last started. No host has logged what failed before that.
     started_ms: Option<u64>,
+    /// The last case of a host that was missing when the others came up, as after a power cut of all hosts.
+    blackout: Option<usize>,
     done: Replayed<'a>,
 }
 
@@ -71,6 +73,7 @@ pub(super) fn replay<'a>(log: &'a MergedLog<'a>, facts: &'a Facts) -> Replayed<'
         disabled: BTreeSet::new(),
         changed_ms: 0,
         started_ms: None,
+        blackout: None,
         done: Replayed::default(),
     };
     replay.assume_hosts();

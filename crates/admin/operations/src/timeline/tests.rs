@@ -3,6 +3,7 @@
 mod activity;
 mod incidents;
 mod storage;
+mod unseen_ends;
 
 use hafen_api::{Event, EventResult, HostReport, ResourceReport, ResourceState};
 

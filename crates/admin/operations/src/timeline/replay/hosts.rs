@@ -18,6 +18,8 @@ const SAME_FENCING_MS: u64 = 10 * 60_000;
 
 /// A fencing within this time after the cluster's start is that of a host which has not appeared.
 const STARTUP_MS: u64 = 30_000;
+/// The action of the lease and of the watchdog in the record of a fencing.
+const WAIT_ACTION: &str = "wait";
 
 /// A change of the members. If the network has split, each side logs the loss of the other.
 pub(super) struct Split<'a> {
@@ -91,6 +93,11 @@ impl<'a> Replay<'a> {
             EventKind::FenceHuman if is_seen => return self.note(StepKind::AwaitsReset, one),
             // A booting host's daemon may start before its Corosync.
             EventKind::BusLost => return self.away.contains_key(one.event.host.as_str()),
+            EventKind::WatchdogReset => {
+                let Some(case) = self.recent_case(host, at_ms) else { return false };
+                self.done.cases[case].date_back_to_loss(host);
+                return self.note(StepKind::WatchdogReset, one);
+            }
             EventKind::FenceOn => return self.note(StepKind::PowerOnFailed, one),
             EventKind::Quorum | EventKind::DaemonTimeout | EventKind::FenceHeld | EventKind::FenceHuman => {}
             _ => return false,
@@ -104,7 +111,8 @@ impl<'a> Replay<'a> {
         let Some(&index) = self.case_of_host.get(host) else { return false };
         let case = &mut self.done.cases[index];
         case.is_incident = true;
-        let has_output = matches!(kind, StepKind::FenceHeld | StepKind::PowerOnFailed);
+        let has_output =
+            matches!(kind, StepKind::FenceHeld | StepKind::PowerOnFailed | StepKind::WatchdogReset);
         case.step(kind, one.at_ms, host).output(has_output.then_some(one.event.text.as_str()));
         if kind == StepKind::DaemonAway {
             case.host(host).is_alive = true;
@@ -267,8 +275,20 @@ impl<'a> Replay<'a> {
             self.done.cases[case].host(host).settled_ms.get_or_insert(at_ms);
             self.enter_host(host, at_ms, Presence::Down);
             self.resources_are_off(host, at_ms);
+            if kind == StepKind::Confirmed || self.was_waited_out(host, at_ms) {
+                self.done.cases[case].date_back_to_loss(host);
+            }
             self.date_back_to_lost_storage(case, host);
         }
+    }
+
+    /// Whether the lease or the watchdog has ended a fencing. Their proof comes some time after the host went off.
+    fn was_waited_out(&self, host: &str, at_ms: u64) -> bool {
+        self.facts.fencings.iter().any(|record| {
+            record.target == host
+                && record.ended_ms.is_some_and(|ended_ms| ended_ms.abs_diff(at_ms) <= SAME_EVENT_MS)
+                && record.tried.iter().any(|one| one.succeeded && one.action == WAIT_ACTION)
+        })
     }
 
     /// Opens the case of a fencing that follows no logged loss.
@@ -283,9 +303,15 @@ impl<'a> Replay<'a> {
             self.lose(case, host, at_ms);
         }
         // A starting cluster fences the hosts that it has not seen. An administrator's fencing belongs to no plan.
-        let is_planned = self.log.events[index].event.transition.is_some();
-        self.done.cases[case].is_truncated |=
-            is_planned && self.started_ms.is_some_and(|started_ms| at_ms <= started_ms + STARTUP_MS);
+        let event = self.log.events[index].event;
+        let is_at_start = event.transition.is_some()
+            && self.started_ms.is_some_and(|started_ms| at_ms <= started_ms + STARTUP_MS);
+        // Only a host that is gone can be confirmed off, so the logs lack its loss.
+        let is_confirmed = event.kind == EventKind::FenceResult && event.took_ms.is_none();
+        if is_at_start || is_confirmed && !self.away.contains_key(host) {
+            self.done.cases[case].is_truncated = true;
+            self.blackout = Some(case);
+        }
         case
     }
 

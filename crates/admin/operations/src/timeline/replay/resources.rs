@@ -247,14 +247,21 @@ impl<'a> Replay<'a> {
         if self.open.contains_key(resource) && !self.away.contains_key(host) {
             self.end_minority(at_ms);
         }
-        if let Some(outage) = self.outage(resource) {
-            outage.to = Some(host);
-            outage.down_since_ms.get_or_insert(outage.noticed_ms);
-        } else if self.is_single(resource)
-            && self.places.get(resource).is_some_and(|places| !places.is_empty())
+        let last_host = self.places.get(resource).and_then(|places| places.first().copied());
+        if let Some(from) =
+            last_host.filter(|_| self.is_single(resource) && !self.open.contains_key(resource))
         {
             // The logs lack its stop, as after a power cut of all hosts.
             self.done.known_since_ms.insert(resource.to_owned(), at_ms);
+            let blackout =
+                self.blackout.filter(|case| at_ms <= self.done.cases[*case].began_ms + RECOVERY_MS);
+            if let Some(case) = blackout {
+                self.begin_outage(case, resource, from, at_ms);
+            }
+        }
+        if let Some(outage) = self.outage(resource) {
+            outage.to = Some(host);
+            outage.down_since_ms.get_or_insert(outage.noticed_ms);
         }
         let case = self.end_outage(resource, OutageState::Restarted, Some(at_ms));
         if let Some(case) = case {

@@ -189,6 +189,7 @@ fn a_confirmation_by_hand_names_its_user() {
         Some("demo confirmed that host3 is off, and Hafen restarted what was down.")
     );
     assert_eq!(downtimes(&incident), [("web", OutageState::Restarted, Some(204))]);
+    assert_eq!(downtimes(&world.incident()), downtimes(&incident), "host3's own log does not show its end");
     let report = incident.report("lab");
     for line in [
         "# host3 stopped responding\n",
