@@ -27,7 +27,7 @@ pub use samples::{
 };
 pub use status::{BridgeFault, HealthStatus, Obstacle, Response, StorageFault};
 pub use timings::{
-    BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS, FIRST_RESULTS_MS, STORAGE_SETTLES_MS, Timings,
-    URGENT_REPORT_EVERY_MS,
+    BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS, FIRST_RESULTS_MS, STORAGE_SETTLES_MS,
+    STORAGE_TRUSTED_AFTER_MS, Timings, URGENT_REPORT_EVERY_MS,
 };
 pub use tracker::Tracker;

@@ -4,8 +4,10 @@
 pub const CONFIRMED_AFTER_MS: u64 = 10_000;
 /// A bridge that has failed counts as good again after this long.
 pub const BRIDGE_TRUSTED_AFTER_MS: u64 = 300_000;
+/// A bridge that has failed takes VMs that are cut off after this long. Links that flap in turn must not pass VMs back and forth.
+pub(crate) const BRIDGE_STEADY_AFTER_MS: u64 = 60_000;
 /// Running VMs return to a host this long after a fault of their storage there.
-pub(crate) const STORAGE_TRUSTED_AFTER_MS: u64 = 300_000;
+pub const STORAGE_TRUSTED_AFTER_MS: u64 = 300_000;
 /// Operations may fail for this long after their storage has returned, while its queues drain.
 pub const STORAGE_SETTLES_MS: u64 = 10_000;
 /// Limit of the wait for the first results of a daemon that has started.

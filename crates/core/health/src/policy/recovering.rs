@@ -3,13 +3,15 @@
 //! A ban ends with the first good read, so a fail-back could take a healthy VM to storage that flaps. A longer ban would delay
 //! recoveries and drains, so this is only a preference. It is given only to VMs that a trial plan moves, because it changes the
 //! order of placement, and so could itself cause moves.
+//!
+//! A host that has left with a fault is the last choice for a start too. After a boot, storage may only seem to work.
 
 use std::collections::BTreeSet;
 
 use super::moves::{self, Moves, ROUNDS_MAXIMUM};
 use super::situation::{AvoidReason, Decision, Directive, HostFacts, Situation, Trials};
 
-/// Returns the recovering hosts for each VM that is at rest. On a host that VMs must leave for a fault, none waits.
+/// Returns the recovering hosts for each VM that is at rest or down. On a host that VMs must leave for a fault, none waits.
 fn candidates(situation: &Situation<'_>, given: &[Directive]) -> Moves {
     let mut left = BTreeSet::new();
     for directive in given {
@@ -22,13 +24,16 @@ fn candidates(situation: &Situation<'_>, given: &[Directive]) -> Moves {
     let mut found = Moves::new();
     for (id, needs) in &situation.inventory.vms {
         let vm = situation.vms.get(id).filter(|vm| vm.should_run && vm.target.is_none());
-        let Some(home) = vm.and_then(|vm| vm.host.as_ref()).filter(|home| !left.contains(*home)) else {
+        let Some(vm) = vm.filter(|vm| vm.host.as_ref().is_none_or(|home| !left.contains(home))) else {
             continue;
         };
         let is_recovering = |facts: &HostFacts| {
-            needs.storage.iter().any(|name| facts.storage(name).is_some_and(|one| one.is_recovering))
+            needs.storage.iter().any(|name| {
+                facts.left_without.contains(name)
+                    || vm.host.is_some() && facts.storage(name).is_some_and(|one| one.is_recovering)
+            })
         };
-        for (host, _) in situation.others(home).filter(|(_, facts)| is_recovering(facts)) {
+        for (host, _) in situation.members().filter(|(host, facts)| !vm.is_on(host) && is_recovering(facts)) {
             found.entry(id.clone()).or_default().insert(host.clone());
         }
     }
@@ -47,7 +52,9 @@ pub(super) fn decide(situation: &Situation<'_>, trials: &mut dyn Trials, decisio
     // Another VM may take the place that one is kept from.
     for _ in 0..ROUNDS_MAXIMUM {
         let moving: Moves = resting
-            .extract_if(.., |vm, _| plan.migrations.contains_key(vm) || plan.stops.contains(vm))
+            .extract_if(.., |vm, _| {
+                plan.migrations.contains_key(vm) || plan.stops.contains(vm) || plan.starts.contains(vm)
+            })
             .collect();
         if moving.is_empty() {
             break;

@@ -34,6 +34,8 @@ pub struct HostFacts {
     pub is_being_fenced: bool,
     /// Time since a fencing of it has ended.
     pub fenced_ms_ago: Option<u64>,
+    /// The storage that it could not read when it last left, as by a fencing. Empty once it has been back for some minutes.
+    pub left_without: BTreeSet<String>,
     /// The resources with a failure on it from which they have not recovered.
     pub failed: BTreeSet<String>,
     /// Those whose failure is a timeout.

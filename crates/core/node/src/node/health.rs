@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use hafen_health::{
     Decision, Directive, FIRST_RESULTS_MS, HealthReport, HealthStatus, Inventory, Policy, SAMPLES_EVERY_MS,
-    Samples, Tracker, URGENT_REPORT_EVERY_MS,
+    STORAGE_TRUSTED_AFTER_MS, Samples, Tracker, URGENT_REPORT_EVERY_MS,
 };
 use hafen_protocol::{HostId, MemberId, Message, ViewId};
 use hafen_site_config::InventoryReader;
@@ -57,6 +57,8 @@ pub(crate) struct Health {
     peers: BTreeMap<MemberId, Peer>,
     /// The last time at which each host was being fenced.
     fenced_ms: BTreeMap<HostId, u64>,
+    /// The storage that each host could not read when it left, and the last time at which it was away. Its next daemon knows neither.
+    left_without: BTreeMap<HostId, (BTreeSet<String>, u64)>,
 
     policy: Policy,
     decision: Decision,
@@ -171,6 +173,7 @@ impl Node {
         if self.membership.phase != Phase::Synchronised {
             return;
         }
+        self.remember_lost_storage();
         let (hellos, now_ms) = (&self.membership.hellos, self.now.monotonic_ms);
         self.health.peers.retain(|member, _| hellos.contains_key(member));
         for member in hellos.keys() {
@@ -183,6 +186,25 @@ impl Node {
         if std::mem::take(&mut self.health.is_outdated) {
             self.act_on_health();
         }
+    }
+
+    /// Keeps the storage faults of the members that have left, until their hosts have been back for some minutes.
+    fn remember_lost_storage(&mut self) {
+        let (hellos, now_ms) = (&self.membership.hellos, self.now.monotonic_ms);
+        for (member, peer) in self.health.peers.iter().filter(|(member, _)| !hellos.contains_key(*member)) {
+            let readings = peer.report.iter().flat_map(|(report, _)| &report.storage);
+            for (name, _) in readings.filter(|(_, reading)| reading.state.is_fault()) {
+                let (lost, away_ms) = self.health.left_without.entry(member.host).or_default();
+                lost.insert(name.clone());
+                *away_ms = now_ms;
+            }
+        }
+        self.health.left_without.retain(|host, (_, away_ms)| {
+            if !hellos.keys().any(|member| member.host == *host) {
+                *away_ms = now_ms;
+            }
+            self.replica.hosts.contains_key(host) && now_ms < *away_ms + STORAGE_TRUSTED_AFTER_MS
+        });
     }
 
     /// Multicasts the report if it has changed or the view is new, and regularly while a fault affects a VM.

@@ -29,6 +29,7 @@ impl Node {
         self.health.decision = Decision::default();
         let mut reports = self.health.peers.values().filter_map(|peer| peer.report.as_ref());
         if self.health.policy.is_idle()
+            && self.health.left_without.is_empty()
             && !reports.any(|(report, _)| report.has_trouble() || report.is_starting)
         {
             return;
@@ -171,7 +172,9 @@ impl Node {
     pub(crate) fn plan_without_harm(&mut self, schedule: impl Fn(&Node) -> Planned) -> Planned {
         // An old trial may lack a move that this plan would make to storage that has only just returned.
         let reports = self.health.peers.values().filter_map(|peer| peer.report.as_ref());
-        if reports.flat_map(|(report, _)| report.storage.values()).any(|one| one.is_recovering) {
+        if !self.health.left_without.is_empty()
+            || reports.flat_map(|(report, _)| report.storage.values()).any(|one| one.is_recovering)
+        {
             self.health.trials = TrialResults::default();
         }
         self.decide_on_health();

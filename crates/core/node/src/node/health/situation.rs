@@ -97,6 +97,12 @@ impl Node {
                 .values()
                 .any(|start| start.target == host && start.action != "on"),
             fenced_ms_ago: self.health.fenced_ms.get(&host).map(|at_ms| now_ms.saturating_sub(*at_ms)),
+            left_without: self
+                .health
+                .left_without
+                .get(&host)
+                .map(|(lost, _)| lost.clone())
+                .unwrap_or_default(),
             failed,
             timed_out,
         }
