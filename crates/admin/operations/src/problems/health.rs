@@ -258,7 +258,7 @@ impl<'s> Row<'s> {
             Response::Waiting { .. } if is_storage => {
                 "the VMs wait. If that lasts, Hafen tries to restart them elsewhere".to_owned()
             }
-            Response::Waiting { .. } => "if that lasts, Hafen tries to migrate the VMs".to_owned(),
+            Response::Waiting { seconds_left } => bridge_wait(*seconds_left, self.for_seconds),
             Response::Blocked { obstacles } => {
                 format!(
                     "the VMs stay, because {}",
@@ -289,6 +289,18 @@ impl<'s> Row<'s> {
             (Symptom::Bridge(_), _) => "Check the VLANs of the host's switch port".into(),
         }
     }
+}
+
+/// Says how long the VMs on a failed bridge wait, and why. The time is rounded up, so that the text seldom changes.
+fn bridge_wait(seconds_left: u64, for_seconds: u64) -> String {
+    // A fault counts after 10 s, and reports take a few more.
+    let why = match for_seconds.saturating_add(seconds_left) {
+        0..=15 => "the fault may be brief",
+        _ if seconds_left == 0 => "it needs new reports from the hosts",
+        _ => "the network of the other hosts has not worked for long enough",
+    };
+    let seconds = seconds_left.max(1).div_ceil(10).saturating_mul(10);
+    format!("Hafen waits up to {seconds} s, because {why}. Then it tries to migrate the VMs")
 }
 
 fn of_guest(vm: &str, host: &str, trouble: &GuestTrouble) -> Option<Problem> {

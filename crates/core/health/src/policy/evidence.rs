@@ -5,7 +5,7 @@
 //! first to recover, and must stay well much longer. Without this, the end of a SAN outage would fence the slower hosts.
 
 use super::situation::{HostFacts, Situation};
-use crate::timings::{BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS};
+use crate::timings::{BRIDGE_STEADY_AFTER_MS, BRIDGE_TRUSTED_AFTER_MS, CONFIRMED_AFTER_MS};
 use crate::{BridgeReading, BridgeState, Response, StorageState};
 
 /// Hosts sample at different moments, so the beginning of a state is uncertain by this much.
@@ -21,6 +21,14 @@ pub(super) enum Evidence {
 }
 
 impl Evidence {
+    /// Returns the evidence that a working bridge does not flap.
+    pub(super) fn of_steadiness(well: &BridgeReading) -> Self {
+        match BRIDGE_STEADY_AFTER_MS.saturating_sub(well.for_ms) {
+            left_ms if left_ms > 0 && well.is_distrusted => Self::After(left_ms),
+            _ => Self::BetterOff,
+        }
+    }
+
     /// Returns the response to a fault, unless the evidence suffices to act.
     pub(super) fn response(self) -> Option<Response> {
         match self {
@@ -92,9 +100,7 @@ impl Situation<'_> {
         let waits_ms = &[(lost.failing_ms, CONFIRMED_AFTER_MS)];
         let recovered_ms = BRIDGE_TRUSTED_AFTER_MS;
         let fault = Fault { host: facts, failing_ms: lost.failing_ms, waits_ms, recovered_ms };
-        let distrusted =
-            well.is_distrusted.then(|| Evidence::After(recovered_ms.saturating_sub(well.for_ms)));
-        fault.against(other, well.for_ms).max(distrusted.unwrap_or(Evidence::BetterOff))
+        fault.against(other, well.for_ms).max(Evidence::of_steadiness(well))
     }
 
     /// Whether a host has the signal that another lacks. One that does not probe the gateway proves nothing about it. Frames

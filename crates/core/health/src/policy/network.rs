@@ -33,7 +33,23 @@ pub(super) fn avoided(situation: &Situation<'_>) -> Moves {
         let has_failed_first = |facts: &HostFacts| {
             own_ms.is_some_and(|own_ms| failing_ms(facts) >= own_ms.saturating_add(CONFIRMED_AFTER_MS))
         };
-        let is_worse = |facts: &HostFacts| is_bad(facts) && (has_good_host || has_failed_first(facts));
+        let is_failing = |facts: &HostFacts| {
+            needs.bridges.iter().filter_map(|one| facts.bridge(one)).any(|one| one.state.is_fault())
+        };
+        // A host that has failed lately takes a VM that is cut off, unless one that has not is better off too.
+        let own = home.and_then(|host| situation.hosts.get(host));
+        let is_better = |facts: &HostFacts| {
+            own.is_some_and(|own| {
+                is_failing(own) && compare(situation, needs, own, facts) == Evidence::BetterOff
+            })
+        };
+        let has_good_refuge = situation.members().any(|(_, facts)| !is_bad(facts) && is_better(facts));
+        let is_worse = |facts: &HostFacts| {
+            let is_needless = own.is_some_and(|own| !is_failing(own) || !is_failing(facts));
+            is_bad(facts)
+                && (has_good_refuge || !is_better(facts))
+                && (has_good_host || is_needless || has_failed_first(facts))
+        };
         let bad = situation.members().filter(|(host, facts)| Some(*host) != home && is_worse(facts));
         let bad: BTreeSet<String> = bad.map(|(host, _)| host.clone()).collect();
         (!bad.is_empty()).then(|| (id.clone(), bad))
@@ -45,15 +61,13 @@ pub(super) fn avoided(situation: &Situation<'_>) -> Moves {
 fn compare(situation: &Situation<'_>, needs: &VmNeeds, own: &HostFacts, other: &HostFacts) -> Evidence {
     let (mut best_fault, mut all) = (Evidence::None, Evidence::BetterOff);
     for bridge in &needs.bridges {
-        let works = |one: &BridgeReading| {
-            matches!(one.state, BridgeState::Ok | BridgeState::Internal) && !one.is_distrusted
-        };
+        let works = |one: &&BridgeReading| matches!(one.state, BridgeState::Ok | BridgeState::Internal);
         if own.bridge(bridge).is_some_and(|one| one.state.is_fault()) {
             let evidence = situation.bridge_evidence(own, other, bridge);
             best_fault = best_fault.min(evidence);
             all = if evidence == Evidence::None { evidence } else { all };
-        } else if !other.bridge(bridge).is_some_and(works) {
-            all = Evidence::None;
+        } else {
+            all = all.max(other.bridge(bridge).filter(works).map_or(Evidence::None, Evidence::of_steadiness));
         }
     }
     best_fault.max(all)
@@ -97,6 +111,9 @@ fn candidates(situation: &Situation<'_>, trials: &mut dyn Trials) -> Candidates 
         );
         let response = match best.response() {
             _ if vm.target.is_some() => Response::Migrating { vms: vec![id.clone()] },
+            Some(Response::Waiting { .. }) if needs.on_network_loss == OnNetworkLoss::Wait => {
+                Response::Blocked { obstacles }
+            }
             Some(response) => response,
             None if !obstacles.is_empty() => Response::Blocked { obstacles },
             None if trials.unmanaged_on(host).contains(id) => {

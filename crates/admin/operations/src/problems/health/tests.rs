@@ -87,3 +87,9 @@ fn a_failed_guest_is_shown_also_if_it_is_not_restarted() {
         assert_eq!(impaired_vms(&status).is_empty(), urgency == Urgency::Risk);
     }
 }
+
+#[test]
+fn the_wait_for_a_bridge_has_a_time_and_a_reason() {
+    assert!(bridge_wait(7, 3).contains("10 s, because the fault may be brief"));
+    assert!(bridge_wait(42, 3).contains("50 s, because the network of the other hosts"));
+}

@@ -195,3 +195,33 @@ fn vms_that_avoid_a_host_do_not_push_one_there_that_they_must_not_run_with() {
     site.pass(20);
     site.assert_nothing_done();
 }
+
+#[test]
+fn a_vm_that_is_cut_off_moves_once_to_a_host_that_had_an_earlier_fault() {
+    let mut site = Site::new(3);
+    site.bridges.extend([1, 2, 3].map(|host| (host, NO_CARRIER)));
+    site.pass(15);
+    site.bridges.clear();
+    site.pass(15);
+    site.bridges.insert(1, NO_CARRIER);
+    site.pass(15);
+    assert!(matches!(site.bridge_fault().1, Response::Waiting { seconds_left: 25..=35 }));
+    site.until(40, Site::has_left_host1);
+    for _ in 0..12 {
+        site.bridges.clear();
+        site.pass(15);
+        site.bridges.insert(1, NO_CARRIER);
+        site.pass(15);
+    }
+    assert_eq!((site.count("migrate_to db"), site.count("start")), (1, 0), "{}", site.world.story());
+}
+
+#[test]
+fn links_that_flap_in_turn_cause_one_move() {
+    let mut site = Site::new(2);
+    for host in [1, 2].repeat(8) {
+        site.bridges = [(host, NO_CARRIER)].into();
+        site.pass(20);
+    }
+    assert_eq!(site.count("migrate_to db"), 1, "{}", site.world.story());
+}
