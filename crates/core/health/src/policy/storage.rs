@@ -92,13 +92,17 @@ impl<'a> Rescue<'a> {
         used.map(|name| (*name, self.situation.storage_evidence(self.host, name))).collect()
     }
 
+    /// Returns the obstacles that no wait ends.
+    fn set_to_wait(&self) -> Vec<Obstacle> {
+        let waiting = self.affected.iter().filter(|(_, needs)| needs.on_storage_loss == OnStorageLoss::Wait);
+        waiting.map(|(vm, _)| Obstacle::SetToWait { vm: (*vm).clone() }).collect()
+    }
+
     /// Returns the obstacles that follow from the state and the settings alone.
     fn plain_obstacles(&self, evidence: &[(&String, Evidence)]) -> Vec<Obstacle> {
         let mut obstacles = self.situation.general_obstacles();
+        obstacles.extend(self.set_to_wait());
         for (vm, needs) in &self.affected {
-            if needs.on_storage_loss == OnStorageLoss::Wait {
-                obstacles.push(Obstacle::SetToWait { vm: (*vm).clone() });
-            }
             if evidence.iter().any(|(name, one)| *one == Evidence::None && needs.storage.contains(*name)) {
                 obstacles.push(Obstacle::NoOtherHost { resource: (*vm).clone() });
             }
@@ -223,6 +227,9 @@ pub(super) fn decide(
         let response = match proven {
             _ if facts.is_being_fenced => Some(Response::Fencing),
             Some(_) if pending.is_none() => Some(rescue.act(&evidence, first, trials, decision)),
+            _ if pending.is_some() && !rescue.set_to_wait().is_empty() => {
+                Some(Response::Blocked { obstacles: rescue.set_to_wait() })
+            }
             _ => pending.and_then(Evidence::response),
         };
         if matches!(response, Some(Response::Fencing | Response::Migrating { .. })) {

@@ -292,3 +292,36 @@ fn a_vm_that_has_to_leave_waits_while_its_only_targets_cannot_read_its_storage()
     site.until(30, |site| site.host_of("db") > 1);
     assert_eq!((site.count("migrate_to db"), site.count("start db")), (1, 0), "{}", site.world.story());
 }
+
+#[test]
+fn a_host_that_was_fenced_for_its_storage_is_the_last_choice_although_it_reads_it_after_the_boot() {
+    for is_only_choice in [false, true] {
+        let mut site = Site::new(3);
+        site.lose(&[1], StorageState::Gone);
+        site.until(30, |site| site.host_of("db") > 1);
+        site.set_meta("db", "target-role", Some("Stopped"));
+        site.restore(1);
+        site.boot(1);
+        site.pass(20);
+        for host in [2, 3].into_iter().filter(|_| is_only_choice) {
+            let xml =
+                format!(r#"<rsc_location id="not-{host}" rsc="db" node="host{host}" score="-INFINITY"/>"#);
+            site.change(Edit::Put { section: "constraints".into(), xml });
+        }
+        site.set_meta("db", "target-role", None);
+        site.until(10, |site| site.host_of("db") > 0);
+        site.pass(240);
+        assert_eq!(site.host_of("db") == 1, is_only_choice, "{}", site.world.story());
+        site.until(60, |site| site.host_of("db") == 1);
+    }
+}
+
+#[test]
+fn the_status_promises_no_restart_of_a_vm_that_is_set_to_wait() {
+    let mut site = Site::new(3);
+    site.set_meta("db", "on-storage-loss", Some("wait"));
+    site.lose(&[1], StorageState::Silent);
+    site.pass(5);
+    let obstacles = vec![Obstacle::SetToWait { vm: "db".into() }];
+    assert_eq!(site.storage_response(), Response::Blocked { obstacles });
+}
