@@ -22,6 +22,8 @@ use crate::capacity::set_value;
 use crate::load::NO_TIMEOUT;
 use crate::{Cluster, Failure, PreparedChange};
 
+/// The folder in which a host keeps the screens of failed guests.
+pub const SCREENSHOT_FOLDER: &str = "/var/lib/hafen/screenshots";
 /// Timeout for a screenshot, which a console waits for.
 const SCREENSHOT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -39,6 +41,14 @@ pub struct Screenshot {
     pub taken_seconds: u64,
     /// A PNG image, in Base64.
     pub png: String,
+}
+
+impl Screenshot {
+    /// Returns the name of a screenshot's file in [`SCREENSHOT_FOLDER`].
+    #[must_use]
+    pub fn file_name(vm: &str, taken_seconds: u64) -> String {
+        format!("{taken_seconds}-{}.png", vm.replace('/', "_"))
+    }
 }
 
 /// The state of a guest that has failed, now or within the last hour.

@@ -6,6 +6,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_cib::text::printable;
 use hafen_operations::Cluster;
+use hafen_operations::guest_health::{ReadScreenshot, SCREENSHOT_FOLDER, Screenshot};
 use hafen_operations::timeline::{Facts, HostLog, Incident, IncidentSummary, Timeline, span};
 
 use super::alarm::utc;
@@ -13,6 +14,9 @@ use super::table::fitted;
 use crate::arguments::{ConnectionOptions, IncidentCommand};
 use crate::exit::WrongInput;
 use crate::target;
+
+/// A screenshot is taken at most this long before a monitor reports the failure.
+const SCREENSHOT_LEAD_MS: u64 = 300_000;
 
 pub(super) fn run(command: IncidentCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let (timeline, facts) = read(connection)?;
@@ -30,7 +34,10 @@ pub(super) fn run(command: IncidentCommand, connection: &ConnectionOptions) -> a
             })?;
             match json {
                 true => outln!("{}", serde_json::to_string_pretty(incident)?),
-                false => out!("{}", printable(&incident.report(&facts.status.cluster))),
+                false => {
+                    out!("{}", printable(&incident.report(&facts.status.cluster)));
+                    out!("{}", printable(&screenshots(incident, &timeline, connection)));
+                }
             }
         }
     }
@@ -53,6 +60,29 @@ fn read(connection: &ConnectionOptions) -> anyhow::Result<(Timeline, Facts)> {
     logs.insert(&facts.status.host, &own);
     let timeline = Timeline::of(&logs, &facts);
     Ok((timeline, facts))
+}
+
+/// Lists the screenshots that the hosts have kept of an incident's VMs. Only an administrator learns of them.
+fn screenshots(incident: &Incident, timeline: &Timeline, connection: &ConnectionOptions) -> String {
+    let summary = &incident.summary;
+    let client = summary.hosts.is_empty().then(|| target::connect(connection).ok()).flatten();
+    let Some(mut cluster) = client.map(Cluster::of_daemon) else { return String::new() };
+    let mut lines = String::new();
+    for vm in &summary.vms {
+        let Some(host) = &vm.from else { continue };
+        // An older screenshot belongs to the VM's previous incident.
+        let others = timeline.incidents.iter().map(|one| &one.summary);
+        let its = others.filter(|one| one.vms.iter().any(|other| other.name == vm.name));
+        let previous_ms = its.filter_map(|one| one.ended_ms).filter(|ms| *ms < vm.noticed_ms).max();
+        let from_ms = previous_ms.unwrap_or(0).max(vm.noticed_ms.saturating_sub(SCREENSHOT_LEAD_MS));
+        let to_seconds = summary.ended_ms.unwrap_or(u64::MAX) / 1000;
+        let call = ReadScreenshot { vm: vm.name.clone(), from_seconds: from_ms / 1000, to_seconds };
+        if let Some(found) = cluster.screenshot(host, &call) {
+            let file = Screenshot::file_name(&vm.name, found.taken_seconds);
+            lines += &format!("- {}: `{SCREENSHOT_FOLDER}/{file}` on {host}\n", vm.name);
+        }
+    }
+    if lines.is_empty() { lines } else { format!("\n## Screenshots\n\n{lines}") }
 }
 
 fn listing(incidents: &[Incident], since_ms: u64) -> String {

@@ -17,6 +17,8 @@ use crate::released_texts::user_of;
 const SAME_INCIDENT_MS: u64 = 60_000;
 /// Limit of the plans that an incident lists.
 const PLANS_MAXIMUM: usize = 20;
+/// Limit of an agent's reason in a title.
+const CAUSE_BYTES_MAXIMUM: usize = 80;
 /// The coordinator may date its first plan before the loss, because its clock differs.
 const EARLY_PLAN_MS: u64 = 500;
 
@@ -389,6 +391,17 @@ fn record<'f>(step: &Step<'_>, fencings: &'f [FenceRecord]) -> Option<&'f FenceR
     same.filter(has_proof).min_by_key(distance).filter(|record| distance(record) <= SAME_EVENT_MS)
 }
 
+/// Returns the agent's reason as the end of a sentence, if it is the only one, is short, and cannot be read as Markdown.
+fn cause(step: &Step<'_>) -> String {
+    let is_plain = |text: &str| text.chars().all(|one| one.is_alphanumeric() || " ,'-".contains(one));
+    match step.outputs[..] {
+        [reason] if (1..=CAUSE_BYTES_MAXIMUM).contains(&reason.len()) && is_plain(reason) => {
+            format!(": {reason}")
+        }
+        _ => String::new(),
+    }
+}
+
 fn describe(step: &Step<'_>, fencings: &[FenceRecord]) -> (Tone, String) {
     let (hosts, resources) = (list(&step.hosts), list(&step.resources));
     let was = verb(&step.resources, "was", "were");
@@ -427,7 +440,7 @@ fn describe(step: &Step<'_>, fencings: &[FenceRecord]) -> (Tone, String) {
         StepKind::PowerOnFailed => (Tone::Warning, format!("{hosts} could not be powered on again")),
         StepKind::Returned => (Tone::Good, format!("{hosts} rejoined the cluster")),
         StepKind::Crashed => (Tone::Bad, format!("{resources} stopped unexpectedly on {hosts}")),
-        StepKind::Unhealthy => (Tone::Bad, format!("{resources} failed a health check on {hosts}")),
+        StepKind::Unhealthy => (Tone::Bad, format!("{resources} failed on {hosts}{}", cause(step))),
         StepKind::StartFailed => {
             let attempts = if step.count > step.resources.len() {
                 format!(" ({} attempts)", step.count)

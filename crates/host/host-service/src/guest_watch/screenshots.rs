@@ -11,10 +11,9 @@ use base64::engine::general_purpose::STANDARD;
 use hafen_hypervisor::libvirt::QEMU_URI;
 use hafen_hypervisor::libvirt::identity::{DomainIdentity, Uuid};
 use hafen_hypervisor::{program, verdicts};
-use hafen_operations::guest_health::{ReadScreenshot, Screenshot};
+use hafen_operations::guest_health::{ReadScreenshot, SCREENSHOT_FOLDER as FOLDER, Screenshot};
 use hafen_sys::Deadline;
 
-const FOLDER: &str = "/var/lib/hafen/screenshots";
 /// Limit of the screenshots that a host keeps. The oldest are deleted.
 const SCREENSHOTS_MAXIMUM: usize = 50;
 /// Limit of the size of one screenshot.
@@ -53,7 +52,7 @@ fn keep(
 ) -> io::Result<()> {
     // A screen can show secrets.
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    let (new, path) = (folder.join("new"), folder.join(format!("{seconds}-{}.png", vm.replace('/', "_"))));
+    let (new, path) = (folder.join("new"), folder.join(Screenshot::file_name(vm, seconds)));
     let kept = write(&new).and_then(|()| read_png(&new)).and_then(|_| fs::rename(&new, &path));
     // The file exists only after a failure.
     let _ = fs::remove_file(&new);

@@ -329,6 +329,13 @@ impl<'a> Replay<'a> {
         let case = &mut self.done.cases[self.open[resource].0];
         case.is_incident = true;
         case.step(kind, at_ms, host).resource(resource).output(one.event.reason.as_deref());
+        if kind == StepKind::Unhealthy {
+            // A VM that fails its monitor is of no use before its stop either.
+            let since_ms = self.storage_lost_ms(host).unwrap_or(at_ms);
+            if let Some(outage) = self.outage(resource).filter(|outage| outage.is_vm) {
+                outage.down_since_ms.get_or_insert(since_ms);
+            }
+        }
         if matches!(kind, StepKind::Crashed | StepKind::StartFailed) {
             self.mark_down(resource, at_ms);
         }
