@@ -227,7 +227,17 @@ impl ClusterSnapshot {
     /// The failures on record of a resource.
     pub fn failures_of(&self, resource: &ResourceStatus) -> impl Iterator<Item = &FailedOperation> {
         let its = self.failures.get(&resource.history).into_iter().flatten();
-        its.filter_map(|at| self.status.failed_operations.get(*at))
+        its.filter_map(|at| self.status.failed_operations.get(*at)).filter(|one| !self.is_superseded(one))
+    }
+
+    /// Whether a VM has recovered from a failed monitor, and its guest has failed anew since.
+    pub(crate) fn is_superseded(&self, failure: &FailedOperation) -> bool {
+        let vm = &failure.resource;
+        let trouble = || crate::guest_health::states(&self.status).remove(vm)?.trouble;
+        failure.interval_ms > 0
+            && matches!(self.impaired.get(vm), Some(crate::Impairment::Guest(_)))
+            && self.states.get(vm) == Some(&ResourceState::Running)
+            && trouble().is_some_and(|trouble| trouble.since_seconds > failure.at)
     }
 
     /// Whether the reporting host cannot know if a resource runs, since it may run on hosts that are out of reach.

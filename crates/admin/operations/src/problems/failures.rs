@@ -23,9 +23,13 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
                 .iter()
                 .any(|one| one.id == failure.resource && one.paused == Some(PauseReason::IoError))
     };
-    for failures in
-        alike(status.failed_operations.iter().filter(is_own).filter(|failure| !is_paused(failure)))
-    {
+    for failures in alike(
+        status
+            .failed_operations
+            .iter()
+            .filter(is_own)
+            .filter(|failure| !is_paused(failure) && !snapshot.is_superseded(failure)),
+    ) {
         all.extend(of_failures(snapshot, &failures, moment));
     }
 }
