@@ -97,8 +97,8 @@ pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{
     GUEST_FAILED, Impairment, NETWORK_LOST, OfferedAction, Overview, Problem, ProblemSource, STORAGE_LOST,
-    Urgency, failure_words, fencing_details, fencing_words, halted_task, health_problems, impaired_vms,
-    names, problems,
+    Urgency, explain_faults, failure_words, fencing_details, fencing_words, halted_task, health_problems,
+    impaired_vms, names, problems,
 };
 pub use problems::{LEASE_PROBLEM, lease_problems, lease_summary};
 pub use proposal_goals::ProposalGoals;

@@ -19,7 +19,9 @@ use crate::restart::released_ban::Halt;
 use crate::{ClusterSnapshot, Condition};
 
 pub use failures::failure_words;
-pub use health::{GUEST_FAILED, Impairment, NETWORK_LOST, STORAGE_LOST, health_problems, impaired_vms};
+pub use health::{
+    GUEST_FAILED, Impairment, NETWORK_LOST, STORAGE_LOST, explain_faults, health_problems, impaired_vms,
+};
 pub use hosts::{fencing_details, fencing_words};
 pub use lease::{LEASE_PROBLEM, lease_problems, lease_summary};
 

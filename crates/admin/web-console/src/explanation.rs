@@ -89,8 +89,11 @@ pub(crate) struct Rule {
 pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<ExplanationView, ApiError> {
     let mut cib = cluster.cib(true)?;
     hafen_cib::upgrade::upgrade(&mut cib);
-    let found =
+    let mut found =
         explain(&cib, now_ms() / 1_000, id, None).map_err(|_| Failure::NoSuchResource(id.to_owned()))?;
+    if let Some(status) = cluster.running().ok().and_then(|client| client.brief_status().ok()) {
+        hafen_operations::explain_faults(&mut found, &status);
+    }
     // The configuration has a clone instance under its ID without the instance number.
     let id = if cib.document().by_id(id).is_some() { id } else { id.split(':').next().unwrap_or(id) };
     Ok(ExplanationView {

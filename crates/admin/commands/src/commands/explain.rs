@@ -28,8 +28,14 @@ pub(super) fn run(arguments: &ExplainArguments, connection: &ConnectionOptions) 
     hafen_cib::upgrade::upgrade(&mut cib);
     let recorded = cib.root().attribute("execution-date").and_then(|date| date.parse().ok());
     let now = date.or(recorded).unwrap_or(clock);
-    let explanation = explain(&cib, now, &arguments.resource, arguments.host.as_deref())
+    let mut explanation = explain(&cib, now, &arguments.resource, arguments.host.as_deref())
         .map_err(|unknown| WrongInput(unknown.to_string()))?;
+    // Only the present has a date of its own, and a status.
+    if date.is_some()
+        && let Ok(status) = target::connect(connection)?.brief_status()
+    {
+        hafen_operations::explain_faults(&mut explanation, &status);
+    }
     if arguments.json {
         outln!("{}", serde_json::to_string_pretty(&to_json(&explanation, arguments.at, now))?);
         return Ok(ExitCode::SUCCESS);

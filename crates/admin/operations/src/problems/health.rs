@@ -5,6 +5,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_analysis::explain::Explanation;
 use hafen_api::health::guest::{self, GuestFault, GuestTrouble, Verdict};
 use hafen_api::health::{BridgeFault, BridgeState, Obstacle, Response, StorageFault, StorageState};
 use hafen_api::{NodeState, StatusReport};
@@ -101,6 +102,27 @@ pub fn health_problems(status: &StatusReport, now: u64, only: Option<&str>) -> V
         .filter(|(_, state)| only.is_none_or(|only| only == state.host));
     let guests = guests.filter_map(|(vm, state)| of_guest(&vm, &state.host, state.trouble.as_ref()?));
     rows.iter().map(|row| row.problem(now)).chain(guests).collect()
+}
+
+/// Adds the faults of storage, bridges and guests to an explanation. The scheduler does not know them.
+pub fn explain_faults(explanation: &mut Explanation, status: &StatusReport) {
+    let impaired = impaired_vms(status);
+    for part in &mut explanation.parts {
+        let (vm, [host]) = (&part.resource, &part.running_on[..]) else { continue };
+        let Some(&impairment) = impaired.get(vm) else { continue };
+        if part.planned_on.as_ref() == Some(host) {
+            let state = match impairment {
+                Impairment::Guest(fault) => fault.text().to_owned(),
+                _ => format!("has {}", impairment.label()),
+            };
+            part.headline = format!("{vm} is on {host}, but {state}.");
+        }
+        let problems = health_problems(status, 0, Some(host.as_str()));
+        let its =
+            problems.iter().filter(|one| one.resource.as_ref() == Some(vm) || one.holds_up.contains(vm));
+        let sentences: Vec<String> = its.map(|one| format!("Fault: {}.", one.text_with_fix())).collect();
+        part.because = [sentences, std::mem::take(&mut part.because)].concat();
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -312,7 +334,13 @@ fn of_guest(vm: &str, host: &str, trouble: &GuestTrouble) -> Option<Problem> {
         _ if guest_may_work(trouble) => (Urgency::Risk, Condition::Warn),
         Verdict::Leave(_) => (Urgency::Human, Condition::Wrong),
     };
-    let check = format!("Check the guest with `hafen vm console {vm}`");
+    let mut check = format!("Check the guest with `hafen vm console {vm}`");
+    // The stop of a QEMU that does not answer may hang, which fences its host.
+    if trouble.fault != GuestFault::QemuSilent
+        && matches!(trouble.verdict, Verdict::Leave(ReportOnly | guest::Obstacle::Limit))
+    {
+        check += &format!(", or restart it with `hafen vm restart {vm}`");
+    }
     let hint = match trouble.verdict {
         _ if urgency == Urgency::Recovering => Hint::default(),
         Verdict::Leave(ReportOnly) => Fix::MonitorGuests { vms: vec![vm.to_owned()] }

@@ -28,6 +28,9 @@ pub use words::names;
 /// ID prefix of the constraint with which DRBD's `crm-fence-peer` keeps an outdated copy from being promoted.
 const DRBD_FENCE: &str = "drbd-fence-by-handler";
 
+/// The reason for an unmanaged resource that has no other.
+const IS_MANAGED_FALSE: &str = "is-managed is false";
+
 /// Limit of primitives (members, instances) in one explanation.
 pub const PARTS_MAXIMUM: usize = 64;
 
@@ -81,6 +84,11 @@ impl PrimitiveExplanation {
                     !self.running_on.contains(host) && correction.delays(&correction.resource, host)
                 }
                 (CorrectionEffect::Wait, None) => self.running_on.is_empty(),
+                // The correction has set the attribute, not the user.
+                (CorrectionEffect::Unmanaged, _) => {
+                    self.because.retain(|sentence| !sentence.contains(IS_MANAGED_FALSE));
+                    true
+                }
                 (CorrectionEffect::Uncertain, _) => {
                     self.headline = correction.sentence() + ".";
                     self.because.clear();

@@ -176,7 +176,7 @@ impl ClusterView<'_> {
         } else if !self.properties.managed_default && !known.meta.contains_key("is-managed") {
             "is-managed-default is false".to_owned()
         } else {
-            "is-managed is false".to_owned()
+            super::IS_MANAGED_FALSE.to_owned()
         }
     }
 

@@ -2,7 +2,7 @@
 
 use hafen_api::tasks::{Task, TaskId, TaskState, Until};
 use hafen_operations::power::PowerAction;
-use hafen_operations::{Cluster, Failure, Switch, names};
+use hafen_operations::{Cluster, Failure, GUEST_FAILED, Problem, Switch, Urgency, health_problems, names};
 use hafen_terminal::guard::{TerminalConsent, at_terminal};
 use hafen_vm_config::GuestShutdown;
 
@@ -35,7 +35,8 @@ pub(super) fn run(command: PowerCommand, connection: &ConnectionOptions) -> anyh
     let mut cluster = cluster.asking(TerminalConsent::with(guard_settings(yes, &vms)));
     if action == PowerAction::Start {
         cluster.switch(&vms, Switch::Start)?;
-        return await_switch(&mut cluster, &vms, action, &options.follow);
+        await_switch(&mut cluster, &vms, action, &options.follow)?;
+        return check_guests(&mut cluster, &vms);
     }
     if matches!(action, PowerAction::ForceOff | PowerAction::Reset) && at_terminal() && !yes {
         cluster.check_power(&vms, action)?;
@@ -43,6 +44,21 @@ pub(super) fn run(command: PowerCommand, connection: &ConnectionOptions) -> anyh
     }
     let tasks = cluster.power(&vms, action)?;
     see_through(&mut cluster, &tasks, &options.follow)
+}
+
+/// Fails if a VM was active already with a failed guest that Hafen leaves as it is. A start does not change that.
+fn check_guests(cluster: &mut Cluster, vms: &[&str]) -> anyhow::Result<()> {
+    let Some(status) = cluster.running().ok().and_then(|client| client.brief_status().ok()) else {
+        return Ok(());
+    };
+    let failed: Vec<String> = health_problems(&status, 0, None)
+        .iter()
+        .filter(|one| one.kind == GUEST_FAILED && one.urgency == Urgency::Human)
+        .filter(|one| one.resource.as_deref().is_some_and(|vm| vms.contains(&vm)))
+        .map(Problem::text_with_fix)
+        .collect();
+    anyhow::ensure!(failed.is_empty(), "a start does not restart a failed guest:\n  {}", failed.join("\n  "));
+    Ok(())
 }
 
 fn borrowed(vms: &[String]) -> Vec<&str> {

@@ -93,3 +93,33 @@ fn the_wait_for_a_bridge_has_a_time_and_a_reason() {
     assert!(bridge_wait(7, 3).contains("10 s, because the fault may be brief"));
     assert!(bridge_wait(42, 3).contains("50 s, because the network of the other hosts"));
 }
+
+#[test]
+fn an_explanation_names_the_fault() {
+    let mut status = cluster();
+    status.health.storage_faults = vec![silent("a", "san", "web", Response::Common)];
+    let part = hafen_analysis::explain::PrimitiveExplanation {
+        resource: "web".into(),
+        running_on: vec!["a".into()],
+        role: "Started",
+        planned_on: Some("a".into()),
+        planned_role: "Started",
+        headline: String::new(),
+        because: Vec::new(),
+        hosts: Vec::new(),
+    };
+    let mut explanation = Explanation { parts: vec![part], ..Explanation::default() };
+    explain_faults(&mut explanation, &status);
+    assert_eq!(explanation.parts[0].headline, "web is on a, but has no storage.");
+    assert!(explanation.parts[0].because[0].contains("the pool san"));
+}
+
+#[test]
+fn a_crashed_guest_that_is_left_can_be_restarted_by_hand() {
+    let verdict = Verdict::Leave(guest::Obstacle::ReportOnly);
+    for fault in [GuestFault::Panic, GuestFault::QemuSilent] {
+        let trouble = GuestTrouble { fault, since_seconds: 9, verdict, screenshot: false };
+        let fix = of_guest("web", "a", &trouble).expect("a problem").fix;
+        assert_eq!(fix.contains("`hafen vm restart web`"), fault == GuestFault::Panic, "{fix}");
+    }
+}
