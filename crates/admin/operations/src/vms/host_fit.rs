@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_analysis::explain::names;
+use hafen_api::health::StorageFault;
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_vm_config::virtual_machine;
@@ -58,8 +59,26 @@ impl Fit {
 
     /// Formats each unmet need with its fix, on an indented line.
     pub(super) fn words(&self) -> String {
+        self.words_during(&[])
+    }
+
+    /// Like [`Self::words`], with other advice for disks that these faults may hide. A fault names a pool or a disk's path.
+    fn words_during(&self, faults: &[StorageFault]) -> String {
         let line = |((need, how), hosts): (&(Requirement, Shortfall), &Vec<String>)| {
-            format!("\n  On {}, {} {}. {}.", names(hosts), need.subject(), how.text(), need.fix())
+            let hides = |fault: &&StorageFault| match need {
+                Requirement::Path(PathRole::Disk | PathRole::Folder | PathRole::Base, path)
+                | Requirement::Qcow(path) => {
+                    hosts.contains(&fault.host) && (fault.storage == *path || !fault.storage.contains('/'))
+                }
+                _ => false,
+            };
+            let fix = match faults.iter().find(hides) {
+                Some(StorageFault { host, storage, .. }) => {
+                    format!("{host} cannot read {storage} at present. Check its paths to the storage")
+                }
+                None => need.fix().to_owned(),
+            };
+            format!("\n  On {}, {} {}. {fix}.", names(hosts), need.subject(), how.text())
         };
         self.ties.iter().map(line).collect()
     }
@@ -263,7 +282,13 @@ impl Cluster {
         fit.ties.retain(|(need, _), hosts| {
             hosts.iter().any(|host| host == to) && (is_live || !need.is_for_migration())
         });
-        if fit.ties.is_empty() { Ok(()) } else { refuse(format!("{vm} cannot move to {to}:{}", fit.words())) }
+        if fit.ties.is_empty() {
+            return Ok(());
+        }
+        let status = self.running().ok().and_then(|client| client.brief_status().ok());
+        let mut faults = status.map(|status| status.health.storage_faults).unwrap_or_default();
+        faults.retain(|fault| fault.host == to);
+        refuse(format!("{vm} cannot move to {to}:{}", fit.words_during(&faults)))
     }
 }
 
