@@ -89,8 +89,8 @@ pub fn timings_out_of_range(cib: &Cib) -> Vec<OutOfRange> {
 #[must_use]
 pub fn zero_watchdog_timeout(cib: &Cib) -> Option<&'static str> {
     (cib.counts_on_watchdog() && cib.property_duration_ms(WATCHDOG) == 0).then_some(
-        "watchdog-timeout is 0, so no watchdog resets a host without quorum. It still counts as off after \
-         stonith-watchdog-timeout, and its VMs can run twice",
+        "watchdog-timeout is 0, so no watchdog resets a host without quorum. Unless a device or the lease fences \
+         a lost host, its VMs wait for a person",
     )
 }
 

@@ -301,6 +301,21 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
 }
 
 #[test]
+fn a_watchdog_with_a_timeout_of_zero_fences_nothing() {
+    for (timeout, counts) in [("5s", true), ("0", false)] {
+        let switch = r#"value="host1 host2 host3""#;
+        let mut world = started(&configuration("").replace(switch, r#"value="host1 host2""#));
+        world.ask(1, property("watchdog-timeout", timeout));
+        world.ask(1, property("stonith-watchdog-timeout", "60s"));
+        world.pass(5_000);
+        world.kill_daemon(HostId(3));
+        world.sequencer(hafen_bus_model::sequencer::Input::Isolate(HostId(3)));
+        world.pass(300_000);
+        assert_eq!(fencings(&world) > 0, counts, "{}", world.story());
+    }
+}
+
+#[test]
 fn the_last_host_that_is_stopped_in_maintenance_disarms_its_watchdog_too() {
     let mut world = cluster("");
     world.ask(1, property("stonith-watchdog-timeout", "60s"));

@@ -28,7 +28,11 @@ impl Node {
         if self.is_marked_disarmed(uname) {
             return Some("its watchdog was disarmed when hafen was stopped there".to_owned());
         }
-        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        let properties = self.replica.properties();
+        let is_armed = properties.watchdog_device_timeout_ms > 0;
+        if !is_armed && properties.watchdog_timeout_ms > 0 {
+            return Some("its watchdog is not armed, because watchdog-timeout is 0".to_owned());
+        }
         let record = self.replica.hosts.get(&self.replica.host_by_name(uname)?).filter(|_| is_armed)?;
         let resource = record.unguarded_arrival()?;
         Some(format!(
