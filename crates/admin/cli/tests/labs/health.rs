@@ -269,7 +269,6 @@ fn full_a_lost_uplink_moves_a_vm_and_one_that_flaps_moves_it_once() {
     cluster.fixture.run("host1", "ip link set lan0 down");
     cluster.shows("hafen status", "on host1, the uplink is down for the bridge br0");
     cluster.works_on("vm1", "host2", 1);
-    cluster.report("a lost uplink to the migration's order", began_ms, EventKind::Execute, "migrate_to");
     cluster.report("a lost uplink to the migration's end", began_ms, EventKind::Result, "migrate_from");
     cluster.fixture.run("host1", "ip link set lan0 up");
     for state in ["down", "up"].repeat(12) {
