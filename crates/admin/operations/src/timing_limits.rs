@@ -155,7 +155,7 @@ mod tests {
     fn a_watchdog_timeout_of_zero_is_warned_of_while_watchdogs_fence() {
         let before = with(&Cib::new(), "stonith-watchdog-timeout", "34s");
         let warnings = check_timings(&before, &with(&before, WATCHDOG, "0"));
-        assert!(warnings.is_ok_and(|all| all.concat().contains("can run twice")));
+        assert!(warnings.is_ok_and(|all| all.concat().contains("wait for a person")));
         assert_eq!(zero_watchdog_timeout(&with(&Cib::new(), WATCHDOG, "0")), None);
     }
 }
