@@ -252,7 +252,17 @@ impl Services {
     ///
     /// The tool is not installed, or times out. A non-zero exit status is not an error.
     pub fn tool(&self, name: &str, arguments: &[&str]) -> Result<ToolOutput, HostError> {
-        run(self.tool_path(name), arguments, TOOL_TIMEOUT)
+        self.slow_tool(name, arguments, TOOL_TIMEOUT)
+    }
+
+    /// Like [`Self::tool`], with its own timeout.
+    pub fn slow_tool(
+        &self,
+        name: &str,
+        arguments: &[&str],
+        timeout: Duration,
+    ) -> Result<ToolOutput, HostError> {
+        run(self.tool_path(name), arguments, timeout)
     }
 
     /// Runs a read-only Corosync tool. Retries once if it hangs, which can happen while Corosync starts.

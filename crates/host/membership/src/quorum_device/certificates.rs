@@ -18,6 +18,8 @@ const FILES: [&str; 2] =
     ["/etc/corosync/qdevice/net/nssdb/cert9.db", "/etc/corosync/qdevice/net/nssdb/key4.db"];
 const SERVER_FOLDER: &str = "/etc/corosync/qnetd/nssdb";
 const TOOL: &str = "corosync-qdevice-net-certutil";
+/// Timeout of that tool. It generates and derives keys, which takes long on a busy host.
+const TOOL_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout of ssh, which may ask for a password.
 const SSH_TIMEOUT: Duration = Duration::from_secs(180);
 /// Limit of the output of ssh.
@@ -87,7 +89,7 @@ fn tool(host: &Host, action: &str, input: &[u8]) -> Result<(), HostError> {
 }
 
 fn run_tool(host: &Host, arguments: &[&str]) -> Result<(), HostError> {
-    let output = host.services.tool(TOOL, arguments)?;
+    let output = host.services.slow_tool(TOOL, arguments, TOOL_TIMEOUT)?;
     if output.status.success() {
         return Ok(());
     }
