@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::evidence::Evidence;
 use super::moves::{self, Moves};
 use super::situation::{AvoidReason, Decision, HostFacts, Situation, Trials};
-use crate::timings::{CONFIRMED_AFTER_MS, URGENT_REPORT_EVERY_MS};
+use crate::timings::URGENT_REPORT_EVERY_MS;
 use crate::{BridgeFault, BridgeReading, BridgeState, Obstacle, OnNetworkLoss, Response, VmNeeds};
 
 fn is_suspect(reading: &BridgeReading) -> bool {
@@ -23,16 +23,6 @@ pub(super) fn avoided(situation: &Situation<'_>) -> Moves {
         let is_bad =
             |facts: &HostFacts| needs.bridges.iter().filter_map(|one| facts.bridge(one)).any(is_suspect);
         let has_good_host = situation.members().any(|(_, facts)| !is_bad(facts));
-        let failing_ms = |facts: &HostFacts| {
-            let readings = needs.bridges.iter().filter_map(|one| facts.bridge(one));
-            let faults = readings.filter(|reading| reading.state.is_fault());
-            faults.map(|reading| reading.failing_ms.saturating_add(facts.report_age_ms)).max().unwrap_or(0)
-        };
-        // A healthy host seems isolated once only a faulty one is left. Its VMs must not return there for that.
-        let own_ms = home.and_then(|host| situation.hosts.get(host)).map(failing_ms);
-        let has_failed_first = |facts: &HostFacts| {
-            own_ms.is_some_and(|own_ms| failing_ms(facts) >= own_ms.saturating_add(CONFIRMED_AFTER_MS))
-        };
         let is_failing = |facts: &HostFacts| {
             needs.bridges.iter().filter_map(|one| facts.bridge(one)).any(|one| one.state.is_fault())
         };
@@ -44,11 +34,9 @@ pub(super) fn avoided(situation: &Situation<'_>) -> Moves {
             })
         };
         let has_good_refuge = situation.members().any(|(_, facts)| !is_bad(facts) && is_better(facts));
+        // A VM that runs stays put even if its own host fails too: a healthy host seems isolated once only a faulty one is left.
         let is_worse = |facts: &HostFacts| {
-            let is_needless = own.is_some_and(|own| !is_failing(own) || !is_failing(facts));
-            is_bad(facts)
-                && (has_good_refuge || !is_better(facts))
-                && (has_good_host || is_needless || has_failed_first(facts))
+            is_bad(facts) && (has_good_refuge || !is_better(facts)) && (has_good_host || own.is_some())
         };
         let bad = situation.members().filter(|(host, facts)| Some(*host) != home && is_worse(facts));
         let bad: BTreeSet<String> = bad.map(|(host, _)| host.clone()).collect();
