@@ -107,9 +107,16 @@ pub(crate) fn check_move(cib: &Cib, hosts: &[String]) -> Result<(), Failure> {
     obstacle_to_move(cib, hosts).map_or(Ok(()), |found| Err(Failure::Machine(found.refusal("A move"))))
 }
 
+/// Refuses a standby of hosts that run something, because it moves that.
+pub(crate) fn check_standby(status: &StatusReport, hosts: &[&str]) -> Result<(), Failure> {
+    let mut busy = status.resources.iter().flat_map(|resource| &resource.hosts);
+    let found = in_use(status).filter(|_| busy.any(|host| hosts.contains(&host.as_str())));
+    found.map_or(Ok(()), |found| Err(Failure::Machine(found.refusal("A standby"))))
+}
+
 #[cfg(test)]
 mod tests {
-    use hafen_api::HostReport;
+    use hafen_api::{HostReport, ResourceReport};
 
     use super::*;
     use crate::{Cluster, MoveOptions, MovePreview};
@@ -137,6 +144,16 @@ mod tests {
             found.text(),
             "the cluster network is down between a, b, c, and only a storage network connects them"
         );
+    }
+
+    #[test]
+    fn only_an_empty_host_goes_into_standby_over_a_fallback_link() {
+        let vm = ResourceReport { hosts: vec!["a".to_owned()], ..ResourceReport::default() };
+        let mut status = StatusReport { resources: vec![vm], ..StatusReport::default() };
+        assert!(check_standby(&status, &["a"]).is_ok());
+        let attributes = [(ATTRIBUTE.to_owned(), report(FallbackKind::Disk, ["a", "b"]).to_value())].into();
+        status.hosts.push(HostReport { state: "online".into(), attributes, ..HostReport::default() });
+        assert!(check_standby(&status, &["a"]).is_err() && check_standby(&status, &["b"]).is_ok());
     }
 
     /// `vm1` runs on host1, and `vm2` is stopped.

@@ -94,6 +94,9 @@ impl Cluster {
         let (name, value) = mode.pair();
         let cib = self.cib(mode.is_end())?;
         hosts.iter().try_for_each(|host| known(&cib, host))?;
+        if let Some(client) = self.client().filter(|_| mode == HostMode::Standby) {
+            crate::fallback_links::check_standby(&client.status()?, hosts)?;
+        }
         self.change(|cib| {
             for host in hosts {
                 let node = cib.configured_node(host).map(|node| node.element());
