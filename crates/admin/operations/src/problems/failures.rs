@@ -7,7 +7,7 @@ use hafen_fix::Fix;
 use hafen_scheduler::{execution_status, exit_status, readable};
 use hafen_vm_config::PauseReason;
 
-use super::{OfferedAction, Problem, ProblemSource, Urgency, names, remotes};
+use super::{GUEST_FAILED, OfferedAction, Problem, ProblemSource, Urgency, names, remotes};
 use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
@@ -23,15 +23,25 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
                 .iter()
                 .any(|one| one.id == failure.resource && one.paused == Some(PauseReason::IoError))
     };
+    let guests: Vec<Problem> = all.iter().filter(|problem| problem.kind == GUEST_FAILED).cloned().collect();
     for failures in alike(
         status
             .failed_operations
             .iter()
             .filter(is_own)
+            .filter(|failure| !guests.iter().any(|guest| repeats(failure, guest)))
             .filter(|failure| !is_paused(failure) && !snapshot.is_superseded(failure)),
     ) {
         all.extend(of_failures(snapshot, &failures, moment));
     }
+}
+
+/// Whether a result is only the monitor's warning about a failed guest, which has its own row.
+pub(super) fn repeats(failure: &FailedOperation, guest: &Problem) -> bool {
+    const OCF_DEGRADED: i32 = 190;
+    failure.rc == OCF_DEGRADED
+        && guest.resource.as_ref() == Some(&failure.resource)
+        && guest.host.as_ref() == Some(&failure.host)
 }
 
 /// Groups failures that differ only in their host, in order of first occurrence.

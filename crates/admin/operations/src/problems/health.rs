@@ -110,6 +110,11 @@ pub fn explain_faults(explanation: &mut Explanation, status: &StatusReport) {
     for part in &mut explanation.parts {
         let (vm, [host]) = (&part.resource, &part.running_on[..]) else { continue };
         let Some(&impairment) = impaired.get(vm) else { continue };
+        if impairment == Impairment::Storage {
+            // The simulations keep the VM held on its host, although that ends with the fault or a fencing.
+            explanation.counterfactuals.clear();
+            explanation.complete = true;
+        }
         if part.planned_on.as_ref() == Some(host) {
             let state = match impairment {
                 Impairment::Guest(fault) => fault.text().to_owned(),

@@ -1,6 +1,6 @@
 //! Problems for resources that do not run as they should, if no other problem explains that.
 
-use hafen_api::{NodeState, ResourceReport};
+use hafen_api::{NodeState, ResourceReport, StatusReport};
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::PauseReason;
@@ -19,7 +19,7 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, all: &mut Vec<Problem>) {
     for (resource, _) in wrong.filter(|(resource, _)| !resource.hosts.is_empty()) {
         all.extend(of_active(snapshot, resource));
     }
-    all.extend(snapshot.status.resources.iter().filter_map(paused));
+    all.extend(snapshot.status.resources.iter().filter_map(|vm| paused(&snapshot.status, vm)));
     let held: Vec<String> = all.iter().flat_map(|problem| problem.holds_up.clone()).collect();
     let idle: Vec<&ResourceStatus> = snapshot
         .idle()
@@ -59,9 +59,13 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, all: &mut Vec<Problem>) {
 }
 
 /// Returns the problem for a paused VM. The cluster does not restart it, since that would lose its memory and fix nothing.
-fn paused(vm: &ResourceReport) -> Option<Problem> {
+pub(super) fn paused(status: &StatusReport, vm: &ResourceReport) -> Option<Problem> {
     let (pause, id, host) = (vm.paused?, &vm.id, vm.hosts.first()?);
+    let mut faults = status.health.storage_faults.iter();
+    let has_lost_storage = faults.any(|fault| fault.host == *host && fault.vms.contains(id));
     let (urgency, condition, fix) = match pause {
+        // The problem of the storage lists the VM.
+        PauseReason::IoError if has_lost_storage => return None,
         PauseReason::IoError => (
             Urgency::Human,
             Condition::Wrong,

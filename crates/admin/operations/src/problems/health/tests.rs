@@ -108,8 +108,17 @@ fn an_explanation_names_the_fault() {
         because: Vec::new(),
         hosts: Vec::new(),
     };
-    let mut explanation = Explanation { parts: vec![part], ..Explanation::default() };
+    let lost = hafen_analysis::explain::Counterfactual {
+        edit: hafen_analysis::explain::Hypothesis::Lost { host: "a".into() },
+        condition: String::new(),
+        outcome: String::new(),
+        side_effects: String::new(),
+        hosts: Vec::new(),
+    };
+    let mut explanation =
+        Explanation { parts: vec![part], counterfactuals: vec![lost], ..Explanation::default() };
     explain_faults(&mut explanation, &status);
+    assert!(explanation.counterfactuals.is_empty());
     assert_eq!(explanation.parts[0].headline, "web is on a, but has no storage.");
     assert!(explanation.parts[0].because[0].contains("the pool san"));
 }
@@ -121,5 +130,31 @@ fn a_crashed_guest_that_is_left_can_be_restarted_by_hand() {
         let trouble = GuestTrouble { fault, since_seconds: 9, verdict, screenshot: false };
         let fix = of_guest("web", "a", &trouble).expect("a problem").fix;
         assert_eq!(fix.contains("`hafen vm restart web`"), fault == GuestFault::Panic, "{fix}");
+    }
+}
+
+#[test]
+fn a_vm_without_storage_is_not_said_to_lack_space() {
+    let mut status = cluster();
+    status.resources[0].paused = Some(hafen_vm_config::PauseReason::IoError);
+    for (host, has_row) in [("b", true), ("a", false)] {
+        status.health.storage_faults = vec![silent(host, "san", "web", Response::Common)];
+        assert_eq!(crate::problems::resources::paused(&status, &status.resources[0]).is_some(), has_row);
+    }
+}
+
+#[test]
+fn the_warning_of_a_monitor_does_not_repeat_a_failed_guest() {
+    let verdict = Verdict::Leave(guest::Obstacle::ReportOnly);
+    let trouble = GuestTrouble { fault: GuestFault::Panic, since_seconds: 9, verdict, screenshot: false };
+    let row = of_guest("web", "a", &trouble).expect("a problem");
+    for (host, rc, is_repeated) in [("a", 190, true), ("a", 1, false), ("b", 190, false)] {
+        let failure = hafen_api::FailedOperation {
+            resource: "web".into(),
+            host: host.into(),
+            rc,
+            ..Default::default()
+        };
+        assert_eq!(crate::problems::failures::repeats(&failure, &row), is_repeated);
     }
 }
