@@ -193,9 +193,24 @@ fn resource_line(snapshot: &ClusterSnapshot, resource: &ResourceReport, width: u
         line += &format!("  (promoted on {})", promoted.join(", "));
     }
     if !resource.reason.is_empty() {
-        line += &format!("  ({})", resource.reason);
+        let when = if has_recovered(snapshot, resource) { "earlier: " } else { "" };
+        line += &format!("  ({when}{})", resource.reason);
     }
     line.trim_end().to_owned()
+}
+
+/// Whether a VM runs again after the failures on record.
+fn has_recovered(snapshot: &ClusterSnapshot, vm: &ResourceReport) -> bool {
+    // With this result, the monitor warns of a fault that may still last.
+    const OCF_DEGRADED: i32 = 190;
+    let mut failures =
+        snapshot.status.failed_operations.iter().filter(|one| one.resource == vm.id).peekable();
+    vm.virtual_machine
+        && vm.state == hafen_api::ResourceState::Running
+        && vm.paused.is_none()
+        && failures.peek().is_some()
+        && failures.all(|one| one.rc != OCF_DEGRADED)
+        && !snapshot.resources.iter().any(|one| one.history == vm.id && one.has_failed)
 }
 
 /// Wraps a line at word boundaries, and indents the continuation lines.
@@ -361,5 +376,18 @@ mod tests {
         assert_eq!(json["headline"], "The VM is running");
         assert_eq!(json["problems"][0]["kind"], "host-lost");
         assert_eq!(json["problems"][0]["urgency"], "mending");
+    }
+
+    #[test]
+    fn a_failure_is_marked_as_past_once_the_vm_runs_again() {
+        for (rc, is_past) in [(1, true), (190, false)] {
+            let mut status = report();
+            status.resources[0].reason = "it has crashed".into();
+            let failure = hafen_api::FailedOperation { resource: "vm1".into(), rc, ..Default::default() };
+            status.failed_operations.push(failure);
+            let seen = snapshot(status);
+            let line = resource_line(&seen, &seen.status.resources[0], 8);
+            assert_eq!(line.ends_with("(earlier: it has crashed)"), is_past, "{line}");
+        }
     }
 }
