@@ -230,7 +230,7 @@ impl ClusterSnapshot {
         its.filter_map(|at| self.status.failed_operations.get(*at)).filter(|one| !self.is_superseded(one))
     }
 
-    /// Whether a VM has recovered from a failed monitor, and its guest has failed anew since.
+    /// Whether a VM has recovered from a failed monitor, and its guest has failed again since.
     pub(crate) fn is_superseded(&self, failure: &FailedOperation) -> bool {
         let vm = &failure.resource;
         let trouble = || crate::guest_health::states(&self.status).remove(vm)?.trouble;

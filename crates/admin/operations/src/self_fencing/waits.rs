@@ -1,4 +1,4 @@
-//! What an administrator must know before a fencing or a reboot that depends on the lease disk.
+//! Warnings and refusals for a fencing or a reboot that depends on the lease disk.
 //!
 //! The lease resets a host only through the disk. An order that is given while the disk stalls stays until its timeout, and would
 //! reset a host that has recovered meanwhile. So it is refused if nothing else could carry it out.

@@ -134,7 +134,7 @@ fn a_crashed_guest_that_is_left_can_be_restarted_by_hand() {
 }
 
 #[test]
-fn a_vm_without_storage_is_not_said_to_lack_space() {
+fn a_vm_without_storage_gets_no_advice_to_free_space() {
     let mut status = cluster();
     status.resources[0].paused = Some(hafen_vm_config::PauseReason::IoError);
     for (host, has_row) in [("b", true), ("a", false)] {

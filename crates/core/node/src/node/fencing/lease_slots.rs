@@ -19,7 +19,7 @@ const ATTRIBUTE: &str = "#doubted-slots";
 /// The longest wait of a hello for a slow or failed disk, in milliseconds. The other members wait longer for the hello.
 const STORING_MAXIMUM_MS: u64 = 3_000;
 
-/// What this daemon knows of the other daemons' releases.
+/// The known releases of the other daemons.
 #[derive(Debug, Default)]
 pub(crate) struct SlotDoubts {
     /// The last daemon of each host whose hello has shown that it knows the lease.

@@ -18,7 +18,7 @@ use super::lease::reported_by;
 use crate::node::Node;
 use crate::replica::{HostRecord, HostState};
 
-/// What is prepared for the loss of peers.
+/// The preparations for the loss of peers.
 #[derive(Debug, Default)]
 pub(super) struct Survival {
     /// The hosts that the coordinator has permitted to leave, until they have.
