@@ -27,9 +27,15 @@ impl Policy {
         self.shield.is_empty()
     }
 
+    /// Adds what other members must remember too to this host's report.
+    pub fn share(&self, report: &mut crate::HealthReport) {
+        report.queued_writes.clone_from(&self.shield.queued);
+    }
+
     /// Returns what follows from the present state. The status has only the faults.
     pub fn decide(&mut self, situation: &Situation<'_>, trials: &mut dyn Trials) -> Decision {
         self.shield.update(situation);
+        self.shield.note_ends(situation);
         let mut decision = Decision::default();
         self.shield.direct(situation, &mut decision);
         decision.directives.extend(storage::bans(situation));

@@ -17,12 +17,19 @@ pub(super) struct Shield {
     /// By host and resource.
     excused: BTreeSet<(String, String)>,
     /// For each VM that may have writes queued: the host, and its boot.
-    queued: BTreeMap<String, (String, String)>,
+    pub(super) queued: BTreeMap<String, (String, String)>,
+    /// Those of them that ran nowhere when that host's state was last certain.
+    ended: BTreeSet<String>,
 }
 
 /// Whether some of this storage fails on a host, or has just failed.
 fn is_troubled(facts: &HostFacts, storage: &BTreeSet<String>) -> bool {
     storage.iter().any(|name| facts.storage(name).is_some_and(|one| one.is_troubled))
+}
+
+/// Whether some of this storage does not answer on a host.
+fn is_silent(facts: &HostFacts, storage: &BTreeSet<String>) -> bool {
+    storage.iter().any(|name| facts.storage(name).is_some_and(|one| one.state == StorageState::Silent))
 }
 
 /// Whether tools can hang on a host. `lvs` and libvirt touch all storage, not only that of the resource in question.
@@ -61,6 +68,10 @@ impl Shield {
                 Presence::Away | Presence::Off => false,
             })
         });
+        let reports = situation.members().filter_map(|(_, facts)| facts.report.as_ref());
+        for (vm, place) in reports.flat_map(|report| &report.queued_writes) {
+            self.queued.entry(vm.clone()).or_insert_with(|| place.clone());
+        }
         self.queued.retain(|vm, (host, boot_id)| {
             let (Some(facts), Some(needs)) = (situation.hosts.get(host), inventory.vms.get(vm)) else {
                 return false;
@@ -85,13 +96,22 @@ impl Shield {
                 if is_here {
                     self.excused.insert((host.clone(), vm.clone()));
                 }
-                let is_silent =
-                    |name: &String| facts.storage(name).is_some_and(|one| one.state == StorageState::Silent);
-                if is_here && needs.storage.iter().any(is_silent) {
+                if is_here && is_silent(facts, &needs.storage) {
                     self.queued.insert(vm.clone(), (host.clone(), facts.boot_id.clone()));
                 }
             }
         }
+    }
+
+    /// Notes which VMs with queued writes have ended. Call it after [`Self::update`].
+    pub(super) fn note_ends(&mut self, situation: &Situation<'_>) {
+        let has_ended = |(vm, (host, _)): &(&String, &(String, String))| {
+            let is_lost =
+                situation.hosts.get(host).is_some_and(|facts| facts.presence == Presence::Uncertain);
+            let is_down = situation.vms.get(*vm).is_some_and(|place| place.host.is_none());
+            is_down && (!is_lost || self.ended.contains(*vm))
+        };
+        self.ended = self.queued.iter().filter(has_ended).map(|(vm, _)| vm.clone()).collect();
     }
 
     pub(super) fn direct(&self, situation: &Situation<'_>, decision: &mut Decision) {
@@ -112,10 +132,16 @@ impl Shield {
             }
         }
         for (vm, (host, _)) in &self.queued {
-            // A VM that is still on record there must stop before it starts elsewhere, and a lost host is fenced first.
-            let is_lost =
-                situation.hosts.get(host).is_some_and(|facts| facts.presence == Presence::Uncertain);
-            if situation.vms.get(vm).is_some_and(|vm| vm.host.is_none()) && !is_lost {
+            let (Some(facts), Some(place)) = (situation.hosts.get(host), situation.vms.get(vm)) else {
+                continue;
+            };
+            // A VM that is still on record there is frozen, unless it is stopped anyway. That plan must not start it too.
+            let is_stopping = place.is_on(host)
+                && place.target.is_none()
+                && (facts.is_leaving || place.has_failed_start)
+                && situation.inventory.storage_of(vm).is_some_and(|storage| is_silent(facts, storage));
+            // A VM on a lost host waits for its fencing anyway. One that has ended would not, if only the daemon restarts.
+            if self.ended.contains(vm) || is_stopping && facts.presence != Presence::Uncertain {
                 decision.directives.push(Directive::KeepStopped { vm: vm.clone(), host: host.clone() });
             }
         }

@@ -265,6 +265,37 @@ fn a_vm_that_ends_on_silent_storage_starts_only_when_its_writes_have_landed_or_i
 }
 
 #[test]
+fn a_host_that_shuts_down_with_queued_writes_hands_no_vm_over() {
+    let mut site = Site::new(3);
+    site.lose(&[1], StorageState::Silent);
+    site.pass(10);
+    site.world.ask(1, hafen_api::Request::Shutdown);
+    site.pass(30);
+    let counts = ["stop db", "migrate_to db", "start db"].map(|operation| site.count(operation));
+    assert_eq!(counts, [1, 0, 0], "{}", site.world.story());
+}
+
+#[test]
+fn queued_writes_are_remembered_while_all_daemons_restart_in_turn() {
+    let mut site = Site::new(3);
+    site.set_meta("db", "on-storage-loss", Some("wait"));
+    site.lose(&[1], StorageState::Silent);
+    site.pass(10);
+    site.world.monitor_finds(1, "db_monitor_10000", 7);
+    for host in [2, 3, 1].map(hafen_protocol::HostId) {
+        site.pass(20);
+        site.world.kill_daemon(host);
+        let member = site.world.start_daemon_without_bus(host);
+        site.pass(1);
+        site.world.sequencer(hafen_bus_model::sequencer::Input::ProcessJoin(member));
+    }
+    site.pass(20);
+    assert_eq!(site.count("start db"), 0, "{}", site.world.story());
+    site.restore(1);
+    site.until(25, |site| site.count("start db") == 1);
+}
+
+#[test]
 fn a_fencing_that_has_not_begun_is_called_off_when_the_storage_returns() {
     let mut site = Site::new(3);
     site.world.fencing_hangs = true;
