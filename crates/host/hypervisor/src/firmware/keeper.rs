@@ -19,7 +19,10 @@ use crate::libvirt::identity::DomainIdentity;
 use crate::libvirt::qemu;
 
 /// The pause between two checks of the variables. QEMU writes them byte by byte, so a sync of each write would stall the guest.
-const INTERVAL: Duration = Duration::from_millis(100);
+/// inotify is not used: root has 128 instances by default, and a keeper for each VM would take them from the host's services.
+const INTERVAL: Duration = Duration::from_millis(25);
+/// Limit of the checks for which a TPM waits until the firmware has finished writing. The variables may be damaged for good.
+const REWRITE_ATTEMPTS: u32 = 40;
 /// The pause after a save has failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two checks that the domain exists. It may never have come, after a migration that failed early.
@@ -63,6 +66,8 @@ struct Variables {
     saved: Vec<u8>,
     /// The copy's modification time at the last two reads. Two writes can have the same time, so one read is not enough.
     times: [SystemTime; 2],
+    /// Whether the last read found nothing that can be saved.
+    is_torn: bool,
 }
 
 impl Variables {
@@ -73,6 +78,7 @@ impl Variables {
             unsaved: folder.join(UNSAVED_VARIABLES),
             saved: Vec::new(),
             times: [UNIX_EPOCH; 2],
+            is_torn: false,
         }
     }
 
@@ -99,6 +105,7 @@ impl Variables {
             Err(error) => return report(&self.unsaved, &self.copy, Err(error)),
         };
         let outcome = self.snapshot().and_then(|bytes| {
+            self.is_torn = bytes.is_none();
             if let Some(bytes) = bytes.filter(|bytes| *bytes != self.saved) {
                 self.store.save(&bytes, is_gone)?;
                 self.saved = bytes;
@@ -107,6 +114,18 @@ impl Variables {
         });
         self.times = if outcome.is_ok() && !is_urgent { [self.times[1], modified] } else { [UNIX_EPOCH; 2] };
         report(&self.unsaved, &self.store.path, outcome)
+    }
+
+    /// Saves all that QEMU has written so far, and waits a moment if the firmware is writing. Returns `false` after an error.
+    fn flush(&mut self, is_gone: impl Fn() -> bool) -> bool {
+        for _ in 0..REWRITE_ATTEMPTS {
+            let is_saved = self.save(true, &is_gone);
+            if !is_saved || !self.is_torn || is_gone() {
+                return is_saved;
+            }
+            thread::sleep(INTERVAL);
+        }
+        true
     }
 }
 
@@ -122,13 +141,26 @@ pub fn run_keeper(folder: &Path) -> i32 {
 }
 
 /// Saves a TPM's state, and tries again for as long as a guest waits for that.
-fn save_tpm(store: &mut Writer, state: &[u8], unsaved: &Path, is_gone: impl Fn() -> bool) -> io::Result<()> {
+///
+/// A guest seals its keys to the variables that it has just written. A TPM that is newer than the saved variables would lock it
+/// out after a failover, so those are saved first.
+fn save_tpm(
+    store: &mut Writer,
+    state: &[u8],
+    unsaved: &Path,
+    save_variables: impl Fn() -> bool,
+    is_gone: impl Fn() -> bool,
+) -> io::Result<()> {
     // The next start would refuse anything else, or take it for a TPM that is yet to be made.
     if !matches!(StateKind::Tpm.extract(state), Ok(Some(_))) {
         return Err(io::Error::other("swtpm has written something that is not its state"));
     }
     loop {
-        let outcome = store.save(state, &is_gone);
+        let outcome = if save_variables() {
+            store.save(state, &is_gone)
+        } else {
+            Err(io::Error::other("the UEFI variables must be saved first, and cannot be"))
+        };
         if report(unsaved, &store.path, outcome) {
             return Ok(());
         }
@@ -151,9 +183,7 @@ fn keep_tpm(
     fs::remove_file(tpm_socket(&domain.name))?;
     let (mut store, unsaved) = (Writer::new(order.store), folder.0.join(UNSAVED_TPM));
     tpm::serve(folder, order.user, control, |state| {
-        // A guest seals its keys to the variables that it has just written, so those must not be lost either.
-        save_variables(true);
-        save_tpm(&mut store, state, &unsaved, || is_gone(domain))
+        save_tpm(&mut store, state, &unsaved, || save_variables(true), || is_gone(domain))
     })
 }
 
@@ -163,7 +193,8 @@ fn keep(path: &Path) -> io::Result<()> {
     let variables = Arc::new(order.variables.map(|store| Mutex::new(Variables::new(copy, store, path))));
     let save_variables = move |is_urgent: bool| {
         Option::as_ref(&variables).is_none_or(|one| {
-            one.lock().unwrap_or_else(PoisonError::into_inner).save(is_urgent, || is_gone(&domain))
+            let mut one = one.lock().unwrap_or_else(PoisonError::into_inner);
+            if is_urgent { one.flush(|| is_gone(&domain)) } else { one.save(false, || is_gone(&domain)) }
         })
     };
     let input = File::from(io::stdin().as_fd().try_clone_to_owned()?);
@@ -201,6 +232,8 @@ mod tests {
 
     use super::store::tests::{new_store, save};
     use super::*;
+
+    const STATE: &[u8] = b"\x02\x01\0\x0a\0\0\0\0\0\x18\0\x01\0\0\0\x08\0\x03\xab\x36\x47\x23\0\x03";
 
     /// Returns the smallest volume of variables, with one byte of content.
     fn volume(content: u8) -> Vec<u8> {
@@ -244,12 +277,36 @@ mod tests {
     }
 
     #[test]
+    fn a_tpm_is_never_saved_before_the_variables() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (path, unsaved) = (new_store(folder.path()), folder.path().join(UNSAVED_TPM));
+        let mut writer = Writer::new(path.clone());
+        assert!(save_tpm(&mut writer, STATE, &unsaved, || false, || true).is_err() && unsaved.exists());
+        assert_ne!(store::load(&path).expect("loaded"), STATE);
+
+        // The variables are saved at the second attempt.
+        let is_back = Cell::new(false);
+        save_tpm(&mut writer, STATE, &unsaved, || is_back.replace(true), || false).expect("saved");
+        assert!(store::load(&path).expect("loaded") == STATE && !unsaved.exists());
+    }
+
+    #[test]
+    fn a_flush_waits_until_the_firmware_has_rewritten_the_variables() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let (copy, path) = (folder.path().join("copy"), new_store(folder.path()));
+        fs::write(&copy, [0xff_u8; 0x65]).expect("written");
+        let mut variables = Variables::new(copy.clone(), path.clone(), folder.path());
+        // The firmware finishes after the first read.
+        assert!(variables.flush(|| fs::write(&copy, volume(1)).is_err()));
+        assert_eq!(store::load(&path).expect("loaded"), volume(1));
+    }
+
+    #[test]
     fn a_tpms_save_is_repeated_only_while_the_domain_is_here() {
-        const STATE: &[u8] = b"\x02\x01\0\x0a\0\0\0\0\0\x18\0\x01\0\0\0\x08\0\x03\xab\x36\x47\x23\0\x03";
         let folder = tempfile::tempdir().expect("a folder");
         let (path, unsaved) = (folder.path().join("store"), folder.path().join(UNSAVED_TPM));
         let mut writer = Writer::new(path.clone());
-        assert!(save_tpm(&mut writer, STATE, &unsaved, || true).is_err() && unsaved.exists());
+        assert!(save_tpm(&mut writer, STATE, &unsaved, || true, || true).is_err() && unsaved.exists());
 
         // The storage returns after the first attempt.
         let is_back = Cell::new(false);
@@ -259,11 +316,11 @@ mod tests {
             }
             false
         };
-        save_tpm(&mut writer, STATE, &unsaved, is_gone).expect("saved");
+        save_tpm(&mut writer, STATE, &unsaved, || true, is_gone).expect("saved");
         assert!(!unsaved.exists());
 
         for other in [&b""[..], &STATE[..20]] {
-            assert!(save_tpm(&mut writer, other, &unsaved, || false).is_err());
+            assert!(save_tpm(&mut writer, other, &unsaved, || true, || false).is_err());
         }
         assert_eq!(store::load(&path).expect("loaded"), STATE);
     }
