@@ -1,7 +1,9 @@
 //! Queries that the VM agents send to the daemon before a start or a migration. If no daemon answers, the agents continue without
-//! that information.
+//! that information, except for the comparison of CPUs.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
 
 use hafen_api::StatusReport;
 use hafen_cib::Cib;
@@ -9,11 +11,16 @@ use hafen_client::{Client, SHORT_REPLY_TIMEOUT, SOCKET_PATH};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::overlays;
-use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
+use hafen_operations::{Cluster, Failure};
 use hafen_site_config::Site;
+use hafen_sys::Deadline;
 use hafen_vm_config::virtual_machines;
 use hafen_vm_definition::{Disk, DiskLog, PathRole, VmDefinition};
+
+/// How long a comparison of CPUs is tried again. It outlasts a restart of either daemon.
+const CPU_WAIT: Duration = Duration::from_secs(10);
+const CPU_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(crate) fn daemon() -> Option<Cluster> {
     Client::connect(SOCKET_PATH.as_ref(), SHORT_REPLY_TIMEOUT).ok().map(Cluster::of_daemon)
@@ -55,10 +62,50 @@ pub(crate) fn keep_off(resource: &str) -> bool {
     })
 }
 
+/// Repeats a comparison of CPUs until the deadline, and refuses the migration if it gets no answer.
+///
+/// Returns `None` if the migration goes on unchecked: the target's release cannot answer, or a refusal would stop the VM.
+fn await_comparison<T>(
+    target: &str,
+    deadline: Deadline,
+    mut compare: impl FnMut() -> Result<T, Failure>,
+    would_stop: impl FnOnce() -> bool,
+) -> Result<Option<T>, AgentError> {
+    let failure = loop {
+        match compare() {
+            Ok(answer) => return Ok(Some(answer)),
+            Err(Failure::Unsupported { .. }) => return Ok(None),
+            Err(failure) if deadline.has_passed() => break failure,
+            Err(_) => thread::sleep(CPU_RETRY_INTERVAL),
+        }
+    };
+    let what = format!("this host's CPU cannot be compared with that of {target} ({failure})");
+    if would_stop() {
+        eprintln!("WARNING: {what}. The VM migrates all the same, because this host shuts down");
+        return Ok(None);
+    }
+    Err(AgentError::generic(format!("{what}. Run `hafen check`, and try again")))
+}
+
+/// Compares this host's CPU with the target's. Returns `None` if the agent runs without Hafen's daemon.
+fn compare_cpus<T>(
+    target: &str,
+    compare: impl Fn(&mut Cluster) -> Result<T, Failure>,
+) -> Result<Option<T>, AgentError> {
+    if !Path::new(SOCKET_PATH).exists() {
+        return Ok(None);
+    }
+    let attempt = || match daemon() {
+        Some(mut cluster) => compare(&mut cluster),
+        None => Err(Failure::Silent("this host's daemon does not answer".to_owned())),
+    };
+    await_comparison(target, Deadline::after(CPU_WAIT), attempt, is_draining)
+}
+
 /// Refuses to migrate a VM that uses the host's CPU model to a host that lacks some of its features. The hypervisor would allow
 /// it, and the guest would crash when it uses one.
 pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
-    match daemon().and_then(|mut cluster| cluster.cpu_features_lacking_on(target).ok()) {
+    match compare_cpus(target, |cluster| cluster.cpu_features_lacking_on(target))? {
         Some(lacking) if !lacking.is_empty() => Err(AgentError::generic(format!(
             "the VM uses this host's CPU, and that of {target} lacks {}",
             lacking.join(", ")
@@ -69,7 +116,7 @@ pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
 
 /// Refuses to migrate a VM between Intel and AMD. Its guest has adapted to the vendor when it booted, and can crash on the other.
 pub(crate) fn refuse_other_vendor(target: &str) -> Result<(), AgentError> {
-    match daemon().and_then(|mut cluster| cluster.other_cpu_vendor_on(target).ok()?) {
+    match compare_cpus(target, |cluster| cluster.other_cpu_vendor_on(target))?.flatten() {
         Some([own, theirs]) => Err(AgentError::generic(format!(
             "this host's CPU is from {own}, and that of {target} from {theirs}"
         ))),
@@ -163,4 +210,23 @@ pub(crate) fn refuse_stale_disks(
     found.first().map_or(Ok(()), |overlay| {
         refuse(format!("the disk {} has the newer overlay {}", overlay.base, overlay.file))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpus_that_cannot_be_compared_refuse_a_migration_unless_that_stops_the_vm() {
+        let silent = || Err::<u8, _>(Failure::Silent("no answer".to_owned()));
+        let older = || Err::<u8, _>(Failure::Unsupported { host: "b".to_owned(), method: "needs" });
+        let now = Deadline::after(Duration::ZERO);
+        assert!(await_comparison("b", now, silent, || false).is_err());
+        assert!(matches!(await_comparison("b", now, silent, || true), Ok(None)));
+        assert!(matches!(await_comparison("b", now, older, || false), Ok(None)));
+
+        let mut answers = [silent(), Ok(7)].into_iter();
+        let late = || answers.next().expect("two attempts at most");
+        assert!(matches!(await_comparison("b", Deadline::after(CPU_WAIT), late, || true), Ok(Some(7))));
+    }
 }
