@@ -72,9 +72,12 @@ fn a_tagged_card_is_plugged_in_or_taken_back(fixture: &Fixture, host: &str) {
 }
 
 fn a_difference_is_reported_after_a_migration(fixture: &Fixture, first: &str, second: &str) {
-    fixture.refuses(first, "hafen vm migrate vm1 --wait", 64, &[&format!("can move to {second}")]);
     fixture.run(first, "hafen vm nic add vm1 br0,mac=52:54:00:00:77:02 && hafen config undo --yes");
-    fixture.run(first, &format!("hafen vm migrate vm1 {second} --once --wait"));
+    fixture.expect_output(
+        first,
+        "hafen vm migrate vm1 --once --wait 2>&1",
+        &format!("{second} is the only host"),
+    );
     let reported = format!("hafen crm_attribute -N {second} -l reboot -n '#guests-differ' -G");
     until("the new host reports the card", || fixture.try_run(first, &reported).contains("77:02"));
     fixture.run(first, "hafen vm nic remove vm1 52:54:00:00:77:02");

@@ -47,7 +47,7 @@ pub(crate) enum MoveCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct MigrateOptions {
-    /// The VMs, then the target host. --clear takes no host
+    /// The VMs, then the target host. One VM needs none if only one host can take it. --clear takes no host
     #[arg(value_name = "NAME", required_unless_present = "tags")]
     pub(crate) names: Vec<String>,
     /// All VMs with this tag. Repeatable

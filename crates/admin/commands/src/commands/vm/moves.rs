@@ -36,8 +36,19 @@ pub(super) fn run(command: MoveCommand, connection: &ConnectionOptions) -> anyho
                 migrate(vms, to, &options, connection)?
             }
             _ => {
-                let hosts =
-                    options.names.first().and_then(|vm| possible_hosts(vm, connection)).unwrap_or_default();
+                let found = options.names.first().and_then(|vm| Some((vm, possible_hosts(vm, connection)?)));
+                let hosts = match found {
+                    Some((vm, hosts)) if hosts.len() == 1 => {
+                        eprintln!("{} is the only host that can take {vm}", hosts[0]);
+                        migrate(&options.names, &hosts[0], &options, connection)?;
+                        return Ok(ExitCode::SUCCESS);
+                    }
+                    Some((vm, hosts)) if hosts.is_empty() => {
+                        format!("No other host can take {vm} now, and `hafen vm hosts {vm}` shows why. ")
+                    }
+                    Some((vm, hosts)) => format!("{vm} can move to {}. ", hosts.join(" or ")),
+                    None => String::new(),
+                };
                 let text = format!("the target host is missing. {hosts}See `hafen vm migrate --help`\n");
                 return Ok(exit::usage(&clap::Error::raw(ErrorKind::MissingRequiredArgument, text)));
             }
@@ -53,16 +64,11 @@ pub(super) fn run(command: MoveCommand, connection: &ConnectionOptions) -> anyho
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns a sentence with the hosts that a VM can move to, or `None` if the cluster cannot tell.
-fn possible_hosts(vm: &str, connection: &ConnectionOptions) -> Option<String> {
+/// Returns the hosts that a VM can move to, or `None` if the cluster cannot tell.
+fn possible_hosts(vm: &str, connection: &ConnectionOptions) -> Option<Vec<String>> {
     let all = cluster_of(vm, connection, "vm migrate").ok()?.destinations(vm).ok()?;
     let possible = all.into_iter().filter(|one| !one.runs_here && one.obstacles.is_empty());
-    let hosts: Vec<String> = possible.map(|one| one.host).collect();
-    Some(if hosts.is_empty() {
-        format!("No other host can take {vm} now, and `hafen vm hosts {vm}` shows why. ")
-    } else {
-        format!("{vm} can move to {}. ", hosts.join(" or "))
-    })
+    Some(possible.map(|one| one.host).collect())
 }
 
 /// Whether the last of several names is not that of a VM, as in `hafen vm migrate VM HOST --clear`.
