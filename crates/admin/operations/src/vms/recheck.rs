@@ -10,7 +10,7 @@ use hafen_analysis::preview;
 use hafen_cib::Cib;
 use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, MigrationObstacle};
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
-use hafen_vm_definition::{Hypervisor, Requirement, VmDefinition};
+use hafen_vm_definition::{Hypervisor, PathRole, Requirement, VmDefinition};
 
 use super::PreparedChange;
 use super::host_fit::{Fit, OfferReplies, Shortfall, needs_of};
@@ -31,7 +31,7 @@ const REASON_LETTERS_MAXIMUM: usize = 300;
 struct Subject {
     vm: VirtualMachine,
     definition: VmDefinition,
-    /// Whether the cluster stores the definition. Only then does the VM get bans, since a file can differ between hosts.
+    /// Whether the cluster stores the definition. A file can differ between hosts, so its VM gets bans only for its TPM.
     is_stored: bool,
     running: Option<(String, ReportedVm)>,
 }
@@ -98,6 +98,28 @@ impl PreparedChange {
             } else if has_reference && (lacks || differs) && !is_banned(&self.work, id, name) {
                 if differs { Ban::Unfit } else { Ban::Lacking }.add(&mut self.work, id, name);
             }
+        }
+    }
+
+    /// Keeps a VM that is defined in a file off the hosts without the state of its TPM, where libvirt would silently start it with
+    /// an empty or old one. Only the host that runs it is known to have the right state, so a stopped VM keeps its bans.
+    fn update_tpm_bans(&mut self, subject: &Subject, answers: &OfferReplies) {
+        let (id, needs) = (&subject.vm.id, needs_of(&subject.definition, subject.live()));
+        let is_state = |need: &&Requirement| matches!(need, Requirement::Path(PathRole::Tpm, _));
+        let mut state: BTreeSet<Requirement> = needs.iter().filter(is_state).cloned().collect();
+        let homes: Vec<String> = subject.running.iter().map(|(host, _)| host.clone()).collect();
+        let Some(whole) = answers.fit(&self.base, &needs, &homes) else { return };
+        if !state.is_empty() && (!homes.contains(&whole.home) || whole.partly_checked.contains(&whole.home)) {
+            return;
+        }
+        // A live migration takes the state along. A ban would prevent that, and a drain would have to stop the VM.
+        let guest = subject.live().unwrap_or(&subject.definition);
+        if subject.vm.allow_migrate && self.why_immovable(guest, &whole).is_none() {
+            state.clear();
+        }
+        let Some(fit) = answers.fit(&self.base, &state, &homes) else { return };
+        for host in &self.hosts.all {
+            follow_fit(&mut self.work, id, host.name(), &fit);
         }
     }
 
@@ -176,6 +198,22 @@ impl PreparedChange {
     }
 }
 
+/// Bans a VM from a host that is unfit, or lifts that ban. Does nothing if the reference host is unfit itself.
+fn follow_fit(cib: &mut Cib, vm: &str, host: &str, fit: &Fit) {
+    let unfit = fit.unfit();
+    if unfit.contains(fit.home.as_str())
+        || fit.partly_checked.contains(host)
+        || fit.unconfirmed.contains(host)
+    {
+        return;
+    }
+    if !unfit.contains(host) {
+        cib.delete_id(&Ban::Unfit.id(vm, host));
+    } else if !is_banned(cib, vm, host) {
+        Ban::Unfit.add(cib, vm, host);
+    }
+}
+
 /// Returns the lines of obstacles that a host may publish in place of `old`. A new obstacle would turn a migration that is already
 /// planned into a restart that no preview has announced. Such a VM keeps its old lines, and is checked again after its move.
 fn harmless_obstacles(live: &Cib, host: &str, old: &str, mut lines: Vec<String>) -> Vec<String> {
@@ -239,6 +277,8 @@ impl Cluster {
                 if subject.is_stored {
                     change.update_bans(subject, &answers);
                     change.release_old_storage(subject, &answers, &mut released);
+                } else {
+                    change.update_tpm_bans(subject, &answers);
                 }
             }
         }
@@ -334,6 +374,30 @@ mod tests {
             state(2, "b", "monitor", 7)
         );
         Cib::parse(&xml).expect("a CIB")
+    }
+
+    #[test]
+    fn a_host_is_banned_while_it_has_another_tpm_state() {
+        let tie =
+            (Requirement::Path(PathRole::Tpm, "/tpm".to_owned()), Shortfall::Differs("differs".to_owned()));
+        let fit = |unfit: &[&str]| Fit {
+            home: "a".to_owned(),
+            offers: BTreeMap::new(),
+            ties: BTreeMap::from([(tie.clone(), unfit.iter().map(|host| (*host).to_owned()).collect())]),
+            partly_checked: BTreeSet::new(),
+            unconfirmed: BTreeSet::new(),
+        };
+        let mut cib = cluster("");
+        let mut bans = |unfit: &[&str]| {
+            ["a", "b"].map(|host| {
+                follow_fit(&mut cib, "db", host, &fit(unfit));
+                is_banned(&cib, "db", host)
+            })
+        };
+        assert_eq!(bans(&["a", "b"]), [false, false]);
+        assert_eq!(bans(&["b"]), [false, true]);
+        assert_eq!(bans(&["a"]), [false, true]);
+        assert_eq!(bans(&[]), [false, false]);
     }
 
     #[test]
