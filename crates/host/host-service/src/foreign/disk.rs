@@ -9,7 +9,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use super::target::Target;
 use super::vmdk::{self, ExtentKind};
 use super::window::Window;
-use super::{Outcome, header, qemu};
+use super::{Outcome, grains, header, qemu};
 use crate::files::{COPY_BYTES, Transfer};
 
 /// Limit of the size that a guest sees.
@@ -140,6 +140,8 @@ impl Disk {
             let bytes = piece.bytes.min(limit - at);
             if piece.format == ImageFormat::Raw && format == DiskFormat::Raw {
                 copy_data(&piece.window.part(0, bytes.min(piece.window.bytes))?, *at, target, transfer)?;
+            } else if let Some(directory) = grains::directory(piece).filter(|_| format == DiskFormat::Raw) {
+                grains::copy(piece, directory, (*at, bytes), target, transfer)?;
             } else {
                 qemu::convert(piece, (*at, bytes.next_multiple_of(512)), format, target, transfer)?;
             }

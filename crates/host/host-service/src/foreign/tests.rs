@@ -138,6 +138,18 @@ fn each_format_is_copied_with_its_holes_although_only_root_may_read_it() {
 }
 
 #[test]
+fn a_vmdk_with_grains_out_of_order_is_copied_as_qemu_reads_it() {
+    let Some(fixture) = Fixture::new() else { return };
+    // It has four tables, a last grain that is partly outside the disk, and a grain of zeros whose old data is still in the file.
+    fixture.run(
+        "qemu-img create -q -f vmdk -o zeroed_grain=on odd.vmdk 102404K
+         qemu-io -c 'write -P 1 100M 4K' -c 'write -P 2 32740K 100K' -c 'write -P 3 0 256K' -c 'write -z 64K 64K' odd.vmdk",
+    );
+    assert_eq!(fixture.convert(fixture.source("odd.vmdk"), DiskFormat::Raw), Ok(()));
+    fixture.run("qemu-img convert odd.vmdk odd.raw; cmp odd.raw pool/new");
+}
+
+#[test]
 fn a_cut_off_image_leaves_nothing() {
     let Some(fixture) = Fixture::new() else { return };
     for (name, options) in KINDS.into_iter().skip(1) {
