@@ -1,8 +1,8 @@
 #!/bin/sh
-# Puts the lab guest's `kernel` and `initrd`, and the demo's `demo-initrd`, into a directory:  guest/build.sh OUTDIR
+# Puts the lab guest's `kernel` and `initrd`, the demo's `demo-initrd`, and the guest `writer` into a directory:  guest/build.sh OUTDIR
 #
 # The kernel comes out of the package that linux-image-cloud-amd64 depends on; nothing is installed, root is not needed.
-# A finished OUTDIR is kept until this script, `init`, `demo/` or busybox changes; delete it to build anew.
+# A finished OUTDIR is kept until this script, `init`, `writer.c`, `demo/` or busybox changes; delete it to build anew.
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
@@ -85,10 +85,16 @@ build_demo_initrd() {
     pack demo-initrd
 }
 
+build_writer() {
+    cc -m32 -march=i586 -Os -Wall -ffreestanding -fno-pie -fno-stack-protector -fcf-protection=none -nostdlib -static \
+        -Wl,-n,-Ttext=0x100000,--build-id=none,--no-warn-rwx-segments -o "$work/writer" "$here/writer.c" ||
+        fail "cannot compile writer.c: install gcc"
+}
+
 [ $# -eq 1 ] || { echo "usage: guest/build.sh OUTDIR" >&2; exit 2; }
 out=$1
 busybox=$(command -v busybox) || fail "busybox is missing: run guest/install-qemu.sh"
-stamp=$(cat "$here/build.sh" "$here/init" "$here"/demo/* "$busybox" | sha256sum | cut -d' ' -f1)
+stamp=$(cat "$here/build.sh" "$here/init" "$here/writer.c" "$here"/demo/* "$busybox" | sha256sum | cut -d' ' -f1)
 if [ -s "$out/kernel" ] && [ -s "$out/initrd" ] && [ -s "$out/demo-initrd" ] && [ "$(cat "$out/stamp" 2>/dev/null)" = "$stamp" ]; then
     exit 0
 fi
@@ -100,12 +106,13 @@ chmod 755 "$work"
 fetch_kernel
 build_initrd
 build_demo_initrd
+build_writer
 kernel=$(find "$work/package" -path '*/boot/vmlinuz-*' | head -n 1)
 [ -n "$kernel" ] || fail "the package $package holds no boot/vmlinuz-*"
 # The stamp goes last: a build that was cut off is built again.
 rm -f "$out/stamp"
 cp "$kernel" "$out/kernel.new" && mv "$out/kernel.new" "$out/kernel"
-for name in initrd demo-initrd; do
+for name in initrd demo-initrd writer; do
     cp "$work/$name" "$out/$name.new" && mv "$out/$name.new" "$out/$name"
 done
 echo "$stamp" >"$out/stamp"

@@ -157,7 +157,7 @@ def image(build: Build, kind: str) -> Path:
     boot, script = boot_files(build.debian), SOURCES / "customize.sh"
     # The guest of the labs in namespaces, for scenarios that need Linux under QEMU.
     has_linux_guest = kind == "site"
-    guest = [PROJECT / "guest/build.sh", PROJECT / "guest/init"] if has_linux_guest else []
+    guest = [PROJECT / "guest" / name for name in ("build.sh", "init", "writer.c")] if has_linux_guest else []
 
     def make(folder: Path) -> None:
         work = folder / "work"
