@@ -1,0 +1,156 @@
+//! `hafen backup restore`, `test` and `restore-config`.
+
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+use anyhow::Context;
+use hafen_cib::text::printable;
+use hafen_operations::tasks::{OnConflict, TaskId, Until};
+use hafen_operations::{Cluster, ConfigurationPart, Failure, RestoreSpec, TestRestore};
+use hafen_terminal::guard;
+
+use super::create::storage;
+use super::lifecycle::awaits_start;
+use crate::arguments::restore::{BackupChoice, ConfigurationPartName, Restore, RestoreCommand};
+use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
+use crate::commands::editing::{self, confirm_or_decline, guard_settings};
+use crate::commands::task::follow;
+use crate::exit::WrongInput;
+use crate::target;
+
+pub(crate) fn run(command: RestoreCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
+    let connect = |what: &str| {
+        anyhow::Ok(editing::cluster(target::connect(connection)?, guard_settings(false, &[]), what))
+    };
+    match command {
+        RestoreCommand::Restore(options) => restore(&mut connect("backup restore")?, &options),
+        RestoreCommand::Test { vm, source: BackupChoice { target, backup }, pool, boot_timeout, follow } => {
+            let mut cluster = connect("backup test")?;
+            let request = TestRestore { vm, target, backup, pool, timeout_seconds: boot_timeout };
+            let task = cluster.submit(&request, OnConflict::Queue)?;
+            finish(&mut cluster, task.id, &follow).map(drop)
+        }
+        RestoreCommand::RestoreConfig { source, only, output } => {
+            write_configuration(&mut connect("backup restore-config")?, &source, only, &output)
+        }
+    }
+}
+
+/// Follows a task to its end, and prints its result. Returns `false` if the user has detached from it.
+fn finish(cluster: &mut Cluster, task: TaskId, options: &FollowOptions) -> anyhow::Result<bool> {
+    let ended = follow(cluster, &[task], options, Until::Ended)?.pop().filter(|task| task.state.is_ended());
+    let result = ended.and_then(|task| task.result);
+    result.iter().for_each(|result| outln!("{}.", printable(&result.message)));
+    Ok(result.is_some())
+}
+
+fn restore_one(
+    cluster: &mut Cluster,
+    spec: &RestoreSpec,
+    how: &PreviewOptions,
+    mode: Mode,
+) -> anyhow::Result<()> {
+    let mut change = cluster.prepare_restore(spec, how.restrict)?;
+    if mode != Mode::Apply {
+        change
+            .lines
+            .iter()
+            .chain(&guard::lines(&change.preview))
+            .for_each(|line| outln!("{}", printable(line)));
+    }
+    match mode {
+        Mode::Preview => return Ok(()),
+        Mode::PreviewAndApply => confirm_or_decline(how.assume_yes.yes, "Go on?")?,
+        Mode::Apply => {}
+    }
+    let next_steps = std::mem::take(&mut change.next_steps);
+    let task = cluster.submit_prepared(change, awaits_start(&how.follow))?;
+    if finish(cluster, task.id, &how.follow)? {
+        next_steps.iter().for_each(|line| outln!("{line}"));
+    }
+    Ok(())
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Preview,
+    Apply,
+    PreviewAndApply,
+}
+
+/// Restores one VM after the other, so that each sees the space and the addresses that the earlier ones have taken. A VM that
+/// fails does not hold up the others.
+fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
+    if how.follow.detach {
+        return Err(
+            WrongInput("--all restores one VM after the other, so it cannot detach".to_owned()).into()
+        );
+    }
+    let (mut vms, mut failures) = (cluster.vms_to_restore(spec.target.as_deref())?, Vec::new());
+    if vms.is_empty() {
+        outln!("The target has no backup of a VM that the cluster lacks.");
+    }
+    for mode in [Mode::Preview, Mode::Apply] {
+        if mode == Mode::Apply && (how.dry_run || vms.is_empty()) {
+            break;
+        } else if mode == Mode::Apply {
+            failures.iter().for_each(|why| outln!("Left out: {why}"));
+            confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+        }
+        vms.retain(|vm| {
+            let result = restore_one(cluster, &RestoreSpec { vm: vm.clone(), ..spec.clone() }, how, mode);
+            result.map_err(|error| failures.push(printable(&format!("{vm}: {error}")))).is_ok()
+        });
+    }
+    if failures.is_empty() { Ok(()) } else { Err(Failure::Machine(failures.join("\nhafen: ")).into()) }
+}
+
+fn restore(cluster: &mut Cluster, options: &Restore) -> anyhow::Result<()> {
+    let (how, source) = (&options.how, &options.source);
+    let spec = RestoreSpec {
+        vm: options.vm.clone().unwrap_or_default(),
+        target: source.target.clone(),
+        backup: source.backup.clone(),
+        name: options.name.clone(),
+        is_in_place: options.in_place,
+        deletes_replaced: options.delete_replaced,
+        storage: storage(&options.storage)?,
+        pools: options.map_pool.clone(),
+        bridges: options.map_bridge.clone(),
+        starts: options.start,
+        is_trusted: options.trust_definition,
+    };
+    if options.all {
+        restore_all(cluster, &spec, how)?;
+    } else {
+        restore_one(cluster, &spec, how, if how.dry_run { Mode::Preview } else { Mode::PreviewAndApply })?;
+    }
+    if how.dry_run {
+        outln!("Nothing was changed (--dry-run).");
+    }
+    Ok(())
+}
+
+fn write_configuration(
+    cluster: &mut Cluster,
+    source: &BackupChoice,
+    only: Option<ConfigurationPartName>,
+    output: &Path,
+) -> anyhow::Result<()> {
+    let file = output.display();
+    let (part, advice) = match only {
+        None => (ConfigurationPart::All, "It has the old cluster's secrets, fence devices and disks. `--only rules` gives the part that a new cluster can load".to_owned()),
+        Some(ConfigurationPartName::Site) => (ConfigurationPart::Site, "Change its hosts and devices to those of this cluster".to_owned()),
+        Some(ConfigurationPartName::Rules) => (ConfigurationPart::Rules, format!("Load it with: hafen crm configure load update {file}")),
+    };
+    let (backup, text) =
+        cluster.saved_configuration(source.target.as_deref(), source.backup.as_deref(), part)?;
+    let created = File::options().write(true).create_new(true).mode(0o600).open(output);
+    created
+        .and_then(|mut new| new.write_all(text.as_bytes()))
+        .with_context(|| format!("cannot write {file}"))?;
+    outln!("Wrote {file} from {backup}. {advice}");
+    Ok(())
+}
