@@ -106,6 +106,7 @@ pub(crate) fn routes() -> Vec<(&'static str, Right, MethodRouter<Arc<Console>>)>
         ("/api/v1/guests/inspect", Administrator, post(guests::foreign::inspect)),
         ("/api/v1/choices", Administrator, get(guests::choices::list)),
         ("/api/v1/jobs/{number}", Session, get(jobs::job)),
+        ("/api/v1/backups", Viewer, get(v2::backups::overview)),
         ("/api/v1/site", Administrator, get(site::site)),
         ("/api/v1/site/file", Administrator, get(site::file)),
         ("/api/v1/site/plan", Administrator, post(site::plan)),

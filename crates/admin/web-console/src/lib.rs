@@ -24,6 +24,7 @@ mod openapi;
 mod outcome;
 mod past;
 mod remotes;
+mod repositories;
 mod server;
 mod sessions;
 mod shares;

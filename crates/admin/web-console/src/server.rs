@@ -73,6 +73,7 @@ pub(crate) struct Console {
     pub(crate) health: api::v2::health::HealthCache,
     pub(crate) series: api::load::KnownSeries,
     pub(crate) timeline: crate::timeline::TimelineCache,
+    pub(crate) repositories: crate::repositories::Repositories,
     work: Arc<Semaphore>,
     work_shares: Shares,
     pub(crate) screen_shares: Shares,
@@ -99,6 +100,7 @@ impl Console {
             health: Default::default(),
             timeline: Default::default(),
             series: Default::default(),
+            repositories: Default::default(),
             connect: settings.connect,
             others: settings.others,
             authenticator,
@@ -208,7 +210,7 @@ impl Console {
             )
         };
         let place = async {
-            let share = self.work_shares.of_user(&user.name).acquire_owned().await.ok()?;
+            let share = self.work_shares.of_name(&user.name).acquire_owned().await.ok()?;
             Some((share, Arc::clone(&self.work).acquire_owned().await.ok()?))
         };
         let place = tokio::time::timeout(WORK_WAIT, place).await.ok().flatten().ok_or_else(busy)?;

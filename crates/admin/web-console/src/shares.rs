@@ -1,4 +1,4 @@
-//! Per-user limits, so that one user cannot exhaust a shared resource.
+//! Limits for each user or backup target, so that one cannot exhaust a shared resource.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -9,17 +9,19 @@ use crate::locked;
 
 pub(crate) struct Shares {
     size: usize,
-    users: Mutex<BTreeMap<String, Arc<Semaphore>>>,
+    by_name: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
 impl Shares {
     pub(crate) fn of(size: usize) -> Self {
-        Self { size, users: Mutex::default() }
+        Self { size, by_name: Mutex::default() }
     }
 
-    /// Returns the user's semaphore. Only logged-in users get one, which bounds their number.
-    pub(crate) fn of_user(&self, name: &str) -> Arc<Semaphore> {
+    /// Returns the semaphore of a name. Unused ones are dropped, so the open requests bound their number.
+    pub(crate) fn of_name(&self, name: &str) -> Arc<Semaphore> {
         let new = || Arc::new(Semaphore::new(self.size));
-        Arc::clone(locked(&self.users).entry(name.to_owned()).or_insert_with(new))
+        let mut all = locked(&self.by_name);
+        all.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
+        Arc::clone(all.entry(name.to_owned()).or_insert_with(new))
     }
 }

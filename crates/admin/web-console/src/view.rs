@@ -10,6 +10,7 @@ use hafen_analysis::capacity::MEMORY;
 use hafen_analysis::{ForecastOutcome, forecast};
 use hafen_api::{Event, NodeState};
 use hafen_cib::Cib;
+use hafen_operations::backups::JobKind;
 use hafen_operations::{ClusterSnapshot, Condition, condition_of_host, tags_by_object, vm_sizes};
 use hafen_scheduler::ResourceStatus;
 use hafen_vm_config::virtual_machines;
@@ -151,6 +152,18 @@ pub(crate) struct VmView {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     tags: Vec<String>,
+    /// Omitted if it has neither a schedule nor a backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup: Option<VmBackup>,
+}
+
+/// The state of a VM's backups in all targets.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, ToSchema)]
+pub(crate) struct VmBackup {
+    last_good_ms: Option<u64>,
+    is_overdue: bool,
+    /// Whether the last attempt for a target has failed.
+    has_failed: bool,
 }
 
 /// A resource that is not a VM.
@@ -226,11 +239,23 @@ impl View {
     }
 }
 
+fn backups_by_vm(snapshot: &ClusterSnapshot) -> BTreeMap<&str, VmBackup> {
+    let mut all = BTreeMap::<&str, VmBackup>::new();
+    for state in snapshot.backups.iter().filter(|state| state.kind == JobKind::Vm) {
+        let own = all.entry(&state.name).or_default();
+        own.last_good_ms =
+            own.last_good_ms.max(state.last_good_s.map(|seconds| seconds.saturating_mul(1000)));
+        own.is_overdue |= state.is_overdue;
+        own.has_failed |= state.failure.is_some();
+    }
+    all
+}
+
 fn vms_and_resources(
     snapshot: &ClusterSnapshot,
     cib: &Cib,
 ) -> (BTreeMap<String, VmView>, BTreeMap<String, ResourceView>) {
-    let (next, tags) = (next_hosts(snapshot, cib), tags_by_object(cib));
+    let (next, tags, backups) = (next_hosts(snapshot, cib), tags_by_object(cib), backups_by_vm(snapshot));
     let definitions: BTreeMap<String, _> =
         virtual_machines(cib).into_iter().map(|machine| (machine.id.clone(), machine)).collect();
     let reports: BTreeMap<_, _> = snapshot.status.resources.iter().rev().map(|one| (&one.id, one)).collect();
@@ -266,6 +291,7 @@ fn vms_and_resources(
             start_took_ms: reported(|report| report.start_took_ms),
             move_took_ms: reported(|report| report.move_took_ms),
             tags: tags.get(found.name.as_str()).into_iter().flatten().cloned().collect(),
+            backup: backups.get(found.name.as_str()).copied(),
         };
         machines.insert(found.id.clone(), view);
     }

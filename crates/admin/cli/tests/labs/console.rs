@@ -3,6 +3,7 @@
 mod accounts;
 mod api;
 mod automation;
+mod backups;
 mod charts;
 mod creator;
 mod demo;

@@ -21,9 +21,11 @@ use self::options::{CloudInitOptions, DiskImport, NewCard, NewDisk, NewImage, Ne
 use self::prepared::{PreparedAction, prepare};
 use super::jobs::Job;
 use super::proposals::NextFailure;
+use super::v2::backups::restores::Restore;
 use crate::access::User;
 use crate::answers::ApiError;
 use crate::outcome::{Outcome, fingerprint};
+use crate::repositories::Slot;
 use crate::server::Console;
 
 /// A change of VMs or images. Sizes are texts such as `4G`; a number alone is in MiB. A medium is the name of an image, or a path.
@@ -146,6 +148,29 @@ pub(crate) enum VmChange {
         pool: Option<String>,
         state: Option<String>,
     },
+    /// Moves a disk to a pool, or to a folder that all hosts have.
+    MoveDisk {
+        vm: String,
+        drive: String,
+        pool: String,
+    },
+    CreateSnapshot {
+        vm: String,
+        name: String,
+        description: Option<String>,
+    },
+    /// Later writes and later snapshots are lost.
+    RevertSnapshot {
+        vm: String,
+        name: String,
+    },
+    DeleteSnapshot {
+        vm: String,
+        name: String,
+    },
+    Restore {
+        restore: Box<Restore>,
+    },
     AddImage {
         name: String,
         image: NewImage,
@@ -159,6 +184,25 @@ pub(crate) enum VmChange {
     },
 }
 
+impl VmChange {
+    /// Returns the VM whose data the change destroys.
+    fn destroys(&self) -> Option<&str> {
+        match self {
+            Self::Delete { vm, .. }
+            | Self::RemoveDrive { vm, deletes: Some(true), .. }
+            | Self::RevertSnapshot { vm, .. } => Some(vm),
+            Self::Restore { restore } if restore.in_place == Some(true) => Some(&restore.vm),
+            _ => None,
+        }
+    }
+
+    /// Waits for a slot, if the preview of the change reads a backup repository.
+    pub(crate) async fn slot(&self, console: &Console) -> Result<Option<Slot>, ApiError> {
+        let Self::Restore { restore } = self else { return Ok(None) };
+        console.repositories.slot(restore.target.as_deref().unwrap_or_default()).await.map(Some)
+    }
+}
+
 /// A request to preview or apply a change of VMs.
 #[derive(Deserialize, ToSchema)]
 #[schema(as = Wished)]
@@ -170,7 +214,7 @@ pub(crate) struct VmChangeRequest {
     restrict: bool,
     /// The value from the preview. Required to apply the change.
     seen: Option<String>,
-    /// The VM's name, typed as a confirmation. Required to delete the VM or the data of a disk.
+    /// The VM's name, typed as a confirmation. Required to delete the VM or the data of a disk, to revert it, and to restore it in place.
     typed: Option<String>,
 }
 
@@ -231,7 +275,9 @@ pub(crate) async fn consider(
     user: User,
     Json(request): Json<VmChangeRequest>,
 ) -> Result<Json<VmChangePreview>, ApiError> {
+    let slot = request.vm_change.slot(&console).await?;
     let found = console.work(&user, move |cluster| {
+        let _slot = slot;
         let ready = prepare(cluster, &request.vm_change, request.restrict)?;
         let next_failure = match ready.change().map(|change| change.change_preview()) {
             Some(states) if states.before != states.after => Some(NextFailure::of(states)?),
@@ -250,13 +296,13 @@ pub(crate) async fn apply(
     user: User,
     Json(request): Json<VmChangeRequest>,
 ) -> Result<Json<Job>, ApiError> {
-    if let VmChange::Delete { vm, .. } | VmChange::RemoveDrive { vm, deletes: Some(true), .. } =
-        &request.vm_change
-    {
+    if let Some(vm) = request.vm_change.destroys() {
         super::hosts::typed(vm, request.typed.as_deref().unwrap_or_default())?;
     }
     let (own, who) = (Arc::clone(&console), user.clone());
+    let slot = request.vm_change.slot(&console).await?;
     let begun = console.work(&user, move |cluster| {
+        let _slot = slot;
         let ready = prepare(cluster, &request.vm_change, request.restrict)?;
         let VmChangePreview { steps, seen, .. } = preview(&ready);
         if request.seen != Some(seen) || steps.is_empty() {

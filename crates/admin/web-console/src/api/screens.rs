@@ -60,7 +60,7 @@ pub(crate) async fn console(
     let credential = Credential::of(&headers, user.address);
     upgrade.max_message_size(MESSAGE_BYTES_MAXIMUM).on_upgrade(async move |mut socket| {
         let (by, name) = (user.name.clone(), resource.clone());
-        let share = console.screen_shares.of_user(&user.name).try_acquire_owned();
+        let share = console.screen_shares.of_name(&user.name).try_acquire_owned();
         let opened = console.block(&user, move |console| {
             let text = "You have too many VM consoles open on this host. Close one";
             let share =

@@ -1,12 +1,14 @@
-//! The plain resources under `/api/v2`, for programs: VMs, their devices, images, hosts, pools, tasks and events. This module has
-//! their routes, and the parts that all changes share: preconditions, the result, and the wait for a task.
+//! The plain resources under `/api/v2`, for programs: VMs, their devices and snapshots, backups, images, hosts, pools, tasks and events.
+//! This module has their routes, and the parts that all changes share: preconditions, the result, and the wait for a task.
 
+pub(crate) mod backups;
 pub(crate) mod devices;
 pub(crate) mod health;
 pub(crate) mod hosts;
 pub(crate) mod images;
 pub(crate) mod imports;
 pub(crate) mod inventory;
+pub(crate) mod snapshots;
 pub(crate) mod tasks;
 pub(crate) mod uploads;
 pub(crate) mod vm_actions;
@@ -27,6 +29,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
+use self::backups::{restores, schedules, targets};
 use self::tasks::TaskView;
 use super::Right;
 use super::guests::VmChange;
@@ -57,6 +60,29 @@ pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Con
         (Method::PUT, "/api/v2/vms/{name}/cards/{device}", Administrator, put(devices::put_card)),
         (Method::DELETE, "/api/v2/vms/{name}/cards/{device}", Administrator, delete(devices::delete_card)),
         (Method::PUT, "/api/v2/vms/{name}/tpm", Administrator, put(devices::put_tpm)),
+        (Method::POST, "/api/v2/vms/{name}/disks/{device}/move", Administrator, post(snapshots::move_disk)),
+        (Method::GET, "/api/v2/vms/{name}/snapshots", Viewer, get(snapshots::list)),
+        (Method::PUT, "/api/v2/vms/{name}/snapshots/{snapshot}", Administrator, put(snapshots::put)),
+        (Method::DELETE, "/api/v2/vms/{name}/snapshots/{snapshot}", Administrator, delete(snapshots::delete)),
+        (
+            Method::POST,
+            "/api/v2/vms/{name}/snapshots/{snapshot}/revert",
+            Administrator,
+            post(snapshots::revert),
+        ),
+        (Method::GET, "/api/v2/backup-targets", Viewer, get(targets::list)),
+        (Method::PUT, "/api/v2/backup-targets/{name}", Administrator, put(targets::put)),
+        (Method::DELETE, "/api/v2/backup-targets/{name}", Administrator, delete(targets::delete)),
+        (Method::GET, "/api/v2/backup-targets/{name}/backups", Administrator, get(backups::list)),
+        (Method::GET, "/api/v2/backup-targets/{name}/backups/{id}", Administrator, get(restores::details)),
+        (Method::POST, "/api/v2/backup-targets/{name}/verify", Administrator, post(backups::verify)),
+        (Method::GET, "/api/v2/backup-schedules", Viewer, get(schedules::list)),
+        (Method::PUT, "/api/v2/backup-schedules/{name}", Administrator, put(schedules::put)),
+        (Method::DELETE, "/api/v2/backup-schedules/{name}", Administrator, delete(schedules::delete)),
+        (Method::GET, "/api/v2/backup-status", Viewer, get(backups::status)),
+        (Method::POST, "/api/v2/backups", Administrator, post(backups::run)),
+        (Method::POST, "/api/v2/restores", Administrator, post(restores::restore)),
+        (Method::POST, "/api/v2/test-restores", Administrator, post(restores::test)),
         (Method::POST, "/api/v2/imports", Administrator, post(imports::import)),
         (Method::GET, "/api/v2/images", Viewer, get(images::list)),
         (Method::GET, "/api/v2/images/{name}", Viewer, get(images::show)),
@@ -120,6 +146,18 @@ fn begun(task: Option<Task>) -> Begun {
     (ChangeResult { changed: true, ..ChangeResult::default() }, task)
 }
 
+fn unchanged(dry_run: bool) -> Begun {
+    (ChangeResult { dry_run, ..ChangeResult::default() }, None)
+}
+
+/// Fails if the task has failed, was cancelled or is halted.
+fn check_task(task: &Task) -> Result<(), ApiError> {
+    hafen_operations::tasks::outcome(task).map(drop).map_err(|failure| ApiError {
+        task: Some(Box::new(task.clone().into())),
+        ..ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TaskFailed, failure.to_string())
+    })
+}
+
 /// Runs a change, logs it unless it is a dry run, and waits up to `wait` seconds for its task. `what` is an infinitive.
 async fn change(
     console: &Arc<Console>,
@@ -135,11 +173,7 @@ async fn change(
     };
     let Some(task) = task else { return Ok(Json(result).into_response()) };
     let task = tasks::awaited(console, user, task, deadline).await;
-    if let Err(failure) = hafen_operations::tasks::outcome(&task) {
-        let refused =
-            ApiError::new(StatusCode::UNPROCESSABLE_ENTITY, RefusalCode::TaskFailed, failure.to_string());
-        return Err(ApiError { task: Some(Box::new(task.into())), ..refused });
-    }
+    check_task(&task)?;
     let status = if task.state == TaskState::Succeeded { StatusCode::OK } else { StatusCode::ACCEPTED };
     Ok((status, Json(ChangeResult { task: Some(task.into()), ..result })).into_response())
 }
@@ -153,28 +187,41 @@ pub(crate) struct ChangeQuery {
     wait: Option<u64>,
 }
 
+/// Previews a change of a VM or an image, and submits it for `user` unless this is a dry run.
+fn begin(
+    cluster: &mut Cluster,
+    console: &Console,
+    user: &str,
+    wanted: &VmChange,
+    query: &ChangeQuery,
+) -> Result<Begun, ApiError> {
+    let ready = prepare(cluster, wanted, query.restrict)?;
+    let mut result = ChangeResult { dry_run: query.dry_run, ..ChangeResult::default() };
+    result.preview = ready.steps().iter().map(|line| line.trim().to_owned()).collect();
+    result.changed = !result.preview.is_empty();
+    if let Some(prepared) = ready.change().filter(|_| result.changed) {
+        result.preview.extend(vm_changes::effects(&prepared.preview));
+        result.needs_restart = prepared.waits_for_start;
+    }
+    let task = (result.changed && !query.dry_run).then(|| ready.submit(cluster, &console.uploads, user));
+    Ok((result, task.transpose()?))
+}
+
 /// Like [`change`], for an administrator's change of a VM or an image. `choose` returns `None` if there is nothing to do.
 async fn perform(
     console: &Arc<Console>,
     user: &User,
     what: String,
-    ChangeQuery { dry_run, restrict, wait }: ChangeQuery,
+    query: ChangeQuery,
     choose: impl FnOnce(&mut Cluster) -> Result<Option<VmChange>, ApiError> + Send + 'static,
 ) -> Result<Response, ApiError> {
     let (own, name) = (Arc::clone(console), user.name.clone());
-    change(console, user, (!dry_run).then_some(what), wait, move |cluster| {
+    change(console, user, (!query.dry_run).then_some(what), query.wait, move |cluster| {
         cluster.must_administer()?;
-        let mut result = ChangeResult { dry_run, ..ChangeResult::default() };
-        let Some(wanted) = choose(cluster)? else { return Ok((result, None)) };
-        let ready = prepare(cluster, &wanted, restrict)?;
-        result.preview = ready.steps().iter().map(|line| line.trim().to_owned()).collect();
-        result.changed = !result.preview.is_empty();
-        if let Some(prepared) = ready.change().filter(|_| result.changed) {
-            result.preview.extend(vm_changes::effects(&prepared.preview));
-            result.needs_restart = prepared.waits_for_start;
+        match choose(cluster)? {
+            Some(wanted) => begin(cluster, &own, &name, &wanted, &query),
+            None => Ok(unchanged(query.dry_run)),
         }
-        let task = (result.changed && !dry_run).then(|| ready.submit(cluster, &own.uploads, &name));
-        Ok((result, task.transpose()?))
     })
     .await
 }

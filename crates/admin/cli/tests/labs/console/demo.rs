@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use hafen_lab::Lab;
-use hafen_test_support::require_file;
+use hafen_test_support::{require_file, require_program};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
@@ -231,6 +231,12 @@ fn full_hosts_are_rebooted_updated_joined_and_shut_down() {
     let boots =
         || demo.lab.power().list().expect("a list").into_iter().map(|host| host.boots).collect::<Vec<_>>();
     assert_eq!(boots(), [1, 2, 2], "host2 was rebooted, host3 was updated, and no host was fenced");
+}
+
+#[test]
+fn full_snapshots_backups_and_restores() {
+    let Some(demo) = require_program("restic").then(Demo::start).flatten() else { return };
+    assert!(demo.browse(Path::new("tests/backups.test.mjs")));
 }
 
 #[test]

@@ -109,6 +109,7 @@ pub(crate) struct DeviceOptions {
     card_models: Vec<&'static str>,
     has_boot_order: bool,
     has_link_state: bool,
+    takes_tpm: bool,
 }
 
 impl DeviceOptions {
@@ -120,6 +121,7 @@ impl DeviceOptions {
             card_models: CardModel::ALL.iter().copied().map(CardModel::as_str).collect(),
             has_boot_order: true,
             has_link_state: true,
+            takes_tpm: true,
         }
     }
 

@@ -4,8 +4,8 @@ use hafen_operations::hypervisor::Origin;
 use hafen_operations::images::{PreparedImage, PreparedRemoval};
 use hafen_operations::tasks::Task;
 use hafen_operations::{
-    CloneSpec, Cluster, DeviceSpec, Failure, Import, PreparedChange, PreparedImport, RenameVm, Resize,
-    Storage, TpmChange, names,
+    CloneSpec, Cluster, DeviceSpec, Failure, Import, LayerSpec, PreparedChange, PreparedImport, RenameVm,
+    Resize, Storage, TpmChange, names,
 };
 use hafen_vm_definition::{Card, CardChange, DriveChange, IdentitySeed, Mac, VmDefinition};
 
@@ -130,6 +130,11 @@ fn import_disk(cluster: &mut Cluster, disk: &DiskImport, restrict: bool) -> Resu
     cluster.prepare_disk_import(&disk.vm, source, (disk.copy()?, storage), restrict)
 }
 
+fn new_tpm(pool: &Option<String>, state: &Option<String>) -> Result<TpmChange, Failure> {
+    let storage = Storage { pool: given(pool).map(str::to_owned), ..Storage::default() };
+    Ok(TpmChange::Add { storage, state: absolute(state)? })
+}
+
 fn rename(cluster: &mut Cluster, vm: &str, name: &str) -> Result<PreparedAction, Failure> {
     let request = RenameVm { old: vm.to_owned(), new: name.to_owned(), may_restart: true };
     let shutdown = cluster.preview_rename(&request)?;
@@ -202,6 +207,34 @@ fn device_spec<'c>(
     }))
 }
 
+/// Returns the VM and the spec of a change of snapshots or of a disk's pool, and `None` for any other change.
+fn layer_spec(change: &VmChange) -> Option<(&String, LayerSpec)> {
+    Some(match change {
+        VmChange::MoveDisk { vm, drive, pool } => {
+            (vm, LayerSpec::MoveDisk { disk: drive.clone(), pool: pool.clone() })
+        }
+        VmChange::CreateSnapshot { vm, name, description } => (
+            vm,
+            LayerSpec::CreateSnapshot {
+                name: name.clone(),
+                description: description.clone().unwrap_or_default(),
+            },
+        ),
+        VmChange::RevertSnapshot { vm, name } => (vm, LayerSpec::RevertSnapshot { name: name.clone() }),
+        VmChange::DeleteSnapshot { vm, name } => (vm, LayerSpec::DeleteSnapshot { name: name.clone() }),
+        _ => return None,
+    })
+}
+
+/// Prepares a change of a VM's devices or snapshots.
+fn change_part(cluster: &mut Cluster, wanted: &VmChange, restrict: bool) -> Result<PreparedChange, Failure> {
+    if let Some((vm, spec)) = layer_spec(wanted) {
+        return cluster.prepare_layer_change(vm, &spec);
+    }
+    let (vm, spec) = device_spec(cluster, wanted)?.ok_or(Failure::Outdated)?;
+    cluster.prepare_device_change(vm, &spec, restrict)
+}
+
 /// Checks a change on the hosts, and changes nothing. With `restrict`, a VM is banned from the hosts that lack something it needs.
 pub(crate) fn prepare(
     cluster: &mut Cluster,
@@ -235,10 +268,10 @@ pub(crate) fn prepare(
         VmChange::SetTpm { vm, has_tpm: false, .. } => {
             cluster.prepare_tpm_change(vm, &TpmChange::Remove, restrict)
         }
-        VmChange::SetTpm { vm, has_tpm: true, pool, state } => {
-            let storage = Storage { pool: given(pool).map(str::to_owned), ..Storage::default() };
-            cluster.prepare_tpm_change(vm, &TpmChange::Add { storage, state: absolute(state)? }, restrict)
+        VmChange::SetTpm { vm, pool, state, .. } => {
+            cluster.prepare_tpm_change(vm, &new_tpm(pool, state)?, restrict)
         }
+        VmChange::Restore { restore } => cluster.prepare_restore(&restore.spec(), restrict),
         VmChange::ImportDisk(disk) => import_disk(cluster, disk, restrict),
         VmChange::Rename { vm, name } => return rename(cluster, vm, name),
         VmChange::Delete { vm, with_disks } => return delete(cluster, vm, *with_disks),
@@ -259,10 +292,11 @@ pub(crate) fn prepare(
         | VmChange::SetMedium { .. }
         | VmChange::AddCard { .. }
         | VmChange::SetCard { .. }
-        | VmChange::RemoveCard { .. } => {
-            let (vm, spec) = device_spec(cluster, wanted)?.ok_or(Failure::Outdated)?;
-            cluster.prepare_device_change(vm, &spec, restrict)
-        }
+        | VmChange::RemoveCard { .. }
+        | VmChange::MoveDisk { .. }
+        | VmChange::CreateSnapshot { .. }
+        | VmChange::RevertSnapshot { .. }
+        | VmChange::DeleteSnapshot { .. } => change_part(cluster, wanted, restrict),
     };
     change.map(Box::new).map(PreparedAction::Change)
 }
