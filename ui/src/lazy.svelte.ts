@@ -7,6 +7,7 @@ const config = () => import('./pages/Config.svelte');
 const LOADERS = {
   'add-host': () => import('./pages/AddHost.svelte'),
   alerts: () => import('./pages/Alerts.svelte'),
+  backups: () => import('./pages/Backups.svelte'),
   changes: () => import('./pages/Changes.svelte'),
   checks: () => import('./pages/Checks.svelte'),
   config,

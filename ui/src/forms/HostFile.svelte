@@ -13,7 +13,8 @@
 
   /** Chooses a file of a host from a list. Typing a path lists its folder, and can name a file that is not listed. */
   type Props = {
-    kinds: readonly ('vm' | 'iso' | 'disk')[];
+    /** With `folder`, the open folder is the choice, and a typed one need not exist. */
+    kinds: readonly ('vm' | 'iso' | 'disk' | 'folder')[];
     host: string;
     /** Empty until a file is chosen. */
     path: string;
@@ -41,6 +42,7 @@
   let focused = $state(0);
   let wantsFocus = false;
 
+  const wantsFolder = $derived(kinds.includes('folder'));
   const hosts = $derived(
     Object.entries(cluster.view?.hosts ?? {}).flatMap(([name, { state }]) =>
       ['offline', 'unclean', 'daemon lost'].includes(state) ? [] : name,
@@ -55,6 +57,7 @@
 
   function open(folder: string): void {
     [path, text, place, focused] = ['', folder && folder.replace(/\/?$/, '/'), { folder, filter: '' }, 0];
+    if (wantsFolder) path = folder;
   }
 
   /** The second click of a double click would hit an entry of the next folder. */
@@ -69,6 +72,7 @@
   function commit(isEntered: boolean): void {
     const typed = text.trim();
     const exact = shown.find((one) => one.path === typed);
+    if (wantsFolder && !isEntered) return;
     if (exact?.kind === 'folder') open(typed);
     else if (/^\/.*[^/]$/.test(typed) && (isEntered || exact || !shown.length)) path = typed;
   }
@@ -113,7 +117,9 @@
     <input
       {id}
       {...aria}
-      bind:value={() => text, (typed) => ([path, text, place] = ['', typed, split(typed.trim())])}
+      bind:value={
+        () => text, (typed) => ([path, text, place] = [wantsFolder ? typed.trim() : '', typed, split(typed.trim())])
+      }
       onchange={() => commit(false)}
       onkeydown={onFieldKey}
       placeholder="Choose below, or type a path"
@@ -153,7 +159,7 @@
   <div class="note">
     <Waiting on={found} what="the files of {host}" />
     {#if found.value?.is_truncated}<p class="soft">Not all files are listed. Type the path of another one.</p>
-    {:else if found.value && !shown.length}<p class="soft">No matching files</p>{/if}
+    {:else if found.value && !shown.length}<p class="soft">No matching {wantsFolder ? 'folders' : 'files'}</p>{/if}
   </div>
 </div>
 

@@ -49,9 +49,10 @@
     500,
   );
   const remedy = $derived(found.refusal?.form?.remedy as Fix | undefined);
-  const toDelete = $derived(
-    request?.change === 'delete' || (request?.change === 'remove-drive' && request.deletes) ? request.vm : '',
-  );
+  const toDelete = $derived.by(() => {
+    if (request?.change === 'restore') return request.restore.in_place ? request.restore.vm : '';
+    return request?.change === 'delete' || (request?.change === 'remove-drive' && request.deletes) ? request.vm : '';
+  });
   const isReady = $derived(
     !!found.value?.steps.length && !found.isWaiting && !job.isBusy && typed === (toDelete || typed),
   );

@@ -26,7 +26,7 @@ export type Action = (
       /** A name that the user must type to confirm. */
       typed?: string;
       preview(): Promise<string[]>;
-      run(): Promise<{ task?: string; message?: string }>;
+      run(): Promise<{ task?: string; tasks?: string[]; message?: string }>;
     }
 ) & {
   /** Called when the server has accepted the action, or it was added to the batch. */

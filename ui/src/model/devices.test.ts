@@ -6,6 +6,7 @@ import {
   driveText,
   formOf,
   listOf,
+  otherPools,
   requestOf,
   wordsOf,
   type DeviceEdit,
@@ -107,4 +108,16 @@ test('each form has its list and its heading', () => {
 
 test("a job's number is its task's ID", () => {
   expect(taskIdOf({ number: 0x1a2b })).toBe('00001a2b');
+});
+
+test('a disk moves only to a chosen other pool, and a TPM is added and removed', () => {
+  const move: DeviceEdit = { do: 'move-disk', disk };
+  expect(otherPools({ ...disk, pool: 'fast' }, choices)).toEqual({});
+  expect([listOf(move), requestOf('web', move, formOf(move), choices)]).toEqual(['disk', null]);
+  const form = { ...formOf(move), pool: 'fast' };
+  expect(requestOf('web', move, form, choices)).toEqual({ change: 'move-disk', vm: 'web', drive: 'vda', pool: 'fast' });
+  for (const hasTpm of [true, false]) {
+    const edit: DeviceEdit = { do: 'set-tpm', hasTpm };
+    expect(requestOf('web', edit, formOf(edit))).toMatchObject({ change: 'set-tpm', has_tpm: hasTpm, pool: null });
+  }
 });

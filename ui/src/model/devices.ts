@@ -1,4 +1,4 @@
-/** The forms that add, change and remove the disks, network cards and CD drives of a VM. */
+/** The forms that add, change and remove the disks, network cards, CD drives and TPM of a VM. */
 import {
   cardOf,
   given,
@@ -8,6 +8,7 @@ import {
   newDiskError,
   optional,
   pathError,
+  poolList,
   roomError,
   vlanError,
   type Choices,
@@ -25,12 +26,15 @@ export type DeviceEdit =
   | { do: 'add-disk' | 'import-disk' | 'add-cd' | 'add-card' }
   | { do: 'set-drive' | 'remove-drive'; kind: DriveKind; drive: Drive }
   | { do: 'insert' | 'eject'; drive: Drive }
-  | { do: 'set-card' | 'remove-card'; card: Card };
+  | { do: 'move-disk'; disk: Drive }
+  | { do: 'set-card' | 'remove-card'; card: Card }
+  | { do: 'set-tpm'; hasTpm: boolean };
 
 /** Returns the list under which an edit is shown. */
-export function listOf(edit: DeviceEdit): DriveKind | 'card' {
+export function listOf(edit: DeviceEdit): DriveKind | 'card' | 'tpm' {
+  if (edit.do === 'set-tpm') return 'tpm';
   if ('kind' in edit) return edit.kind;
-  if (edit.do === 'add-disk' || edit.do === 'import-disk') return 'disk';
+  if (edit.do === 'add-disk' || edit.do === 'import-disk' || edit.do === 'move-disk') return 'disk';
   return edit.do === 'add-card' || 'card' in edit ? 'card' : 'cd';
 }
 
@@ -39,6 +43,9 @@ export const driveName = (kind: DriveKind, { name }: Drive) => `${kind === 'cd' 
 
 /** Returns the heading of an edit's form, and the text of its button. */
 export function wordsOf(edit: DeviceEdit): { title: string; verb: string } {
+  if (edit.do === 'move-disk') return { title: `Move disk ${edit.disk.name}`, verb: 'Move' };
+  if (edit.do === 'set-tpm')
+    return edit.hasTpm ? { title: 'Add TPM', verb: 'Add' } : { title: 'Remove TPM', verb: 'Remove' };
   if ('kind' in edit || 'card' in edit) {
     const name = 'card' in edit ? cardName(edit.card) : driveName(edit.kind, edit.drive);
     const isSet = edit.do === 'set-drive' || edit.do === 'set-card';
@@ -70,7 +77,11 @@ export function driveText(kind: DriveKind, drive: Drive): string {
 
 /** Whether a form needs the cluster's pools, images or bridges. */
 export const needsChoices = (edit: DeviceEdit) =>
-  !['remove-drive', 'remove-card', 'eject', 'set-drive'].includes(edit.do);
+  edit.do === 'set-tpm' ? edit.hasTpm : !['remove-drive', 'remove-card', 'eject', 'set-drive'].includes(edit.do);
+
+/** Returns the pools that a disk can move to. */
+export const otherPools = ({ pool }: Drive, choices: Choices) =>
+  Object.fromEntries(Object.entries(poolList(choices)).filter(([name]) => name !== pool));
 
 /** Returns a form with the present values of its device. */
 export function formOf(edit: DeviceEdit) {
@@ -163,6 +174,10 @@ function changeOf(vm: string, edit: DeviceEdit, form: DeviceForm): VmRequest | n
 
 /** Returns the request of a form without errors. `null` while it lacks a choice, or changes nothing. */
 export function requestOf(vm: string, edit: DeviceEdit, form: DeviceForm, choices?: Choices): VmRequest | null {
+  if (edit.do === 'move-disk')
+    return form.pool ? { change: 'move-disk', vm, drive: edit.disk.name, pool: form.pool } : null;
+  if (edit.do === 'set-tpm')
+    return { change: 'set-tpm', vm, has_tpm: edit.hasTpm, pool: given(form.pool), state: given(form.path) };
   if ('kind' in edit || 'card' in edit) return changeOf(vm, edit, form);
   const [path, image] = [given(form.path), imageOf(edit, form, choices)?.name ?? null];
   if ('drive' in edit) {
@@ -188,6 +203,7 @@ export function requestOf(vm: string, edit: DeviceEdit, form: DeviceForm, choice
 /** Returns the text for a form without errors that has no request. */
 export function idleText(edit: DeviceEdit, form: DeviceForm): string {
   if (edit.do === 'set-drive' || edit.do === 'set-card') return 'Nothing is changed yet.';
+  if (edit.do === 'move-disk') return 'Choose a pool.';
   if (edit.do === 'import-disk') return form.isFromImage ? 'Choose an image.' : 'Choose a file.';
   return edit.do === 'add-card' ? 'Enter a bridge.' : 'Choose an ISO.';
 }

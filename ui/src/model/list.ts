@@ -3,7 +3,7 @@ import type { Row } from './board';
 import { byName } from './format';
 import type { Mark } from './marks';
 
-export const SORTS = ['name', 'state', 'host', 'tags', 'since', 'memory', 'cpu'] as const;
+export const SORTS = ['name', 'state', 'host', 'tags', 'backup', 'since', 'memory', 'cpu'] as const;
 export type Sort = (typeof SORTS)[number];
 
 /** The column and direction by which a table is sorted. */
@@ -34,6 +34,8 @@ const VALUES: Record<Sort, (row: Row) => Value> = {
   state: (row) => STATES.indexOf(row.shown.mark),
   host: (row) => row.machine.hosts.join(', ') || null,
   tags: (row) => row.machine.tags?.join() || null,
+  // A VM without a backup is the one to find, so it comes first.
+  backup: (row) => row.machine.backup?.last_good_ms ?? 0,
   since: (row) => row.machine.since_ms,
   memory: (row) => row.machine.memory_mib,
   cpu: (row) => row.machine.cpu_percent,

@@ -160,6 +160,8 @@ function ofResource(view: View, resource: string): Item[][] {
       ...(isVm
         ? [
             { label: 'Hardware…', href: toGuest(id), keywords: HARDWARE_KEYWORDS },
+            rare({ label: 'Snapshots', href: toResource(id, 'snapshots'), keywords: 'checkpoint revert rollback' }),
+            rare({ label: 'Backups', href: toResource(id, 'backups'), keywords: 'restore' }),
             rare(edit),
             { label: 'Rename…', href: `${toGuest(id)}#rename`, keywords: 'name' },
             rare({ label: 'Clone…', href: `${toGuest(id)}#clone`, keywords: 'copy' }),

@@ -22,6 +22,7 @@ export const MAIN_PAGES = [
   link('History', '/history', ['history'], 'log logs events audit syslog timeline undo changes'),
   link('Checks', '/checks', ['checks', 'fix'], 'health capacity admission control recovery time warnings'),
   link('Images', '/images', ['images'], 'iso cd dvd cloud qcow2 upload download content library'),
+  link('Backups', '/backups', ['backups'], 'restore restic schedule retention target repository veeam vzdump pbs'),
   link('Configuration', '/config/resources', ['config', 'edit', 'new'], 'settings'),
   link('Network and storage', '/site', ['site'], 'site datastore pool san iscsi nfs lvm drbd bridge bond vlan vswitch'),
 ];

@@ -11,11 +11,31 @@ export const TABS = {
 
 export type Tab = keyof typeof TABS;
 
-export const RESOURCE_TABS = ['summary', 'console', 'hardware', 'placement', 'events', 'configuration'] as const;
+export const RESOURCE_TABS = [
+  'summary',
+  'console',
+  'hardware',
+  'snapshots',
+  'backups',
+  'placement',
+  'events',
+  'configuration',
+] as const;
 export type ResourceTab = (typeof RESOURCE_TABS)[number];
 
 /** The pages whose address is only their name. */
-const PLAIN = ['changes', 'checks', 'site', 'updates', 'incidents', 'images', 'alerts', 'users', 'tokens'] as const;
+const PLAIN = [
+  'changes',
+  'checks',
+  'site',
+  'updates',
+  'incidents',
+  'images',
+  'backups',
+  'alerts',
+  'users',
+  'tokens',
+] as const;
 
 /** The display options of the Overview. */
 export interface Look {

@@ -90,8 +90,8 @@
 
   async function send(): Promise<Partial<Run> | null> {
     if (custom) {
-      const { task, message } = await custom.run();
-      return { tasks: task ? [task] : [], message: message ?? null };
+      const { task, tasks = [], message } = await custom.run();
+      return { tasks: task ? [task] : tasks, message: message ?? null };
     }
     if (action.kind !== 'power' || !form.power) return preview.apply();
     const path = `/api/v2/vms/${encodeURIComponent(action.vm)}/power`;

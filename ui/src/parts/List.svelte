@@ -3,6 +3,7 @@
 
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
+  import { backupAge } from '../model/backupAge';
   import { filtered, rows } from '../model/board';
   import { age, memory } from '../model/format';
   import { drawn, order, sorted, turned, type Sort } from '../model/list';
@@ -21,6 +22,7 @@
     ['state', 'State'],
     ['host', 'Host'],
     ['tags', 'Tags'],
+    ['backup', 'Last backup'],
     ['since', 'Uptime'],
     ['memory', 'Memory'],
     ['cpu', 'CPU'],
@@ -166,6 +168,7 @@
       {const row = $derived(all.get(name))}
       {const isChosen = $derived(selection.names.has(name))}
       {#if row}
+        {const backup = $derived(backupAge(row.machine, cluster.now))}
         <tr
           data-name={name}
           data-kind="machine"
@@ -195,6 +198,7 @@
               </button>
             {/each}
           </td>
+          <td class="of-backup tone-{backup.tone}">{backup.text}</td>
           <td class="of-since">{age(row.machine.since_ms, cluster.now)}</td>
           <td class="of-memory">{memory(row.machine.memory_mib)}</td>
           <td class="of-cpu">{row.machine.cpu_percent == null ? '' : `${row.machine.cpu_percent} %`}</td>

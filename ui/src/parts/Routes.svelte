@@ -44,6 +44,7 @@
     {:else if page === 'create' && pages.create}<pages.create />
     {:else if page === 'foreign' && pages.foreign}<pages.foreign {view} />
     {:else if page === 'images' && pages.images}<pages.images {view} />
+    {:else if page === 'backups' && pages.backups}<pages.backups {view} />
     {:else if page === 'site' && pages.site}<pages.site {view} />
     {:else if page === 'checks' && pages.checks}<pages.checks {view} />
     {:else if page === 'incidents' && pages.incidents}<pages.incidents {view} />

@@ -17,6 +17,7 @@
     imageOf,
     listOf,
     needsChoices,
+    otherPools,
     requestOf,
     wordsOf,
     type DeviceEdit,
@@ -161,6 +162,26 @@
           error={errors['mac']}
         />
         {#if !isNew && options.has_link_state}{@render tick('isLinkUp', 'Connected')}{/if}
+      {:else if choices && edit.do === 'move-disk'}
+        {const pools = $derived(otherPools(edit.disk, choices))}
+        {#if Object.keys(pools).length}
+          <Select label="Move to" among={{ '': 'Choose…', ...pools }} bind:value={form.pool} />
+        {:else}<p class="soft">There is no other pool. Add one under <a href="/site">Network and storage</a>.</p>{/if}
+      {:else if edit.do === 'set-tpm'}
+        {#if choices}
+          <Select
+            label="Storage"
+            among={{ '': 'Beside the first disk', ...poolList(choices) }}
+            bind:value={form.pool}
+          />
+          <details>
+            <summary>Advanced</summary>
+            {@render path(
+              'Earlier state',
+              'The file or volume of a removed TPM. The preview names it, if there is one.',
+            )}
+          </details>
+        {:else}<p class="soft">Its state is kept, so that it can be added again.</p>{/if}
       {:else if edit.do === 'set-drive'}
         {#if buses.length}<Select label="Bus" among={buses} bind:value={form.bus} />{/if}
         {#if options.has_boot_order}

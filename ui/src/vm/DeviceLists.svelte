@@ -23,7 +23,7 @@
   import DeviceEditor from './DeviceEditor.svelte';
   import { configurationVersion } from './facts.svelte';
 
-  /** A VM's disks, network cards and CD drives. The form of an edit opens below its list. */
+  /** A VM's disks, network cards, CD drives and TPM. The form of an edit opens below its list. */
   type Props = { view: View; name: string; vm: Machine; offersRestart: boolean; isShown: boolean };
   let { view, name, vm, offersRestart, isShown = $bindable() }: Props = $props();
   const loading = asked(
@@ -100,6 +100,10 @@
                     kind: 'disk',
                     drive,
                   })}{/if}
+                {#if !drive.pending && !drive.read_only}{@render act('Move', device, {
+                    do: 'move-disk',
+                    disk: drive,
+                  })}{/if}
                 {@render act('Remove', device, { do: 'remove-drive', kind: 'disk', drive })}
               </td>
             </tr>
@@ -166,6 +170,17 @@
     {:else}<p class="soft">No CD drives</p>{/if}
   </Card>
   {@render editor('cd')}
+  {#if options.takes_tpm || devices.has_tpm}
+    {const hasTpm = $derived(devices.has_tpm)}
+    <Card title="TPM">
+      {#snippet actions()}
+        {#if hasTpm}<button class="quiet" onclick={() => (edit = { do: 'set-tpm', hasTpm: false })}>Remove TPM</button>
+        {:else}{@render add('Add TPM', { do: 'set-tpm', hasTpm: true })}{/if}
+      {/snippet}
+      <p class="soft">{hasTpm ? `${name} has a TPM.` : 'No TPM. Windows 11 and BitLocker need one.'}</p>
+    </Card>
+    {@render editor('tpm')}
+  {/if}
 {/if}
 
 <style>

@@ -3,6 +3,7 @@
   import type { VmDetails } from '../api/vm';
   import { cluster } from '../cluster.svelte';
   import { followed } from '../followed.svelte';
+  import { backupAge } from '../model/backupAge';
   import { age, clock, duration } from '../model/format';
   import { configured } from '../model/resources';
   import { toFence, toIncident, toResource } from '../model/route';
@@ -18,6 +19,7 @@
   let { view, name, details }: { view: View; name: string; details: VmDetails | undefined } = $props();
   $effect(() => protection.watch(view));
   const verdict = $derived(protectionOf(view, name, details, protection.value));
+  const backup = $derived(backupAge(view.machines[name] ?? {}, cluster.now));
   const past = followed(
     () => view,
     () => configured(name),
@@ -40,9 +42,11 @@
     {:else if protection.error}<Problem error={protection.error} />
     {:else}<Loading text="Calculating…" />{/if}
     <Waiting on={past} what="availability" />
-    {#if past.value}
-      {const { last_failover: last, percent, since_ms: since } = $derived(past.value)}
-      <dl class="facts">
+    <dl class="facts">
+      <dt>Last backup</dt>
+      <dd><a class={{ red: backup.tone === 'bad' }} href={toResource(name, 'backups')}>{backup.text}</a></dd>
+      {#if past.value}
+        {const { last_failover: last, percent, since_ms: since } = $derived(past.value)}
         <dt>Last failover</dt>
         <dd>
           {#if last}
@@ -56,8 +60,8 @@
           {#if percent == null}Not measured yet
           {:else}<b>{percentText(percent)}</b> in {age(since, cluster.now)}{/if}
         </dd>
-      </dl>
-    {/if}
+      {/if}
+    </dl>
   </div>
 </Card>
 

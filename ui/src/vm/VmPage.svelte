@@ -14,6 +14,7 @@
   import Problems from '../parts/Problems.svelte';
   import State from '../parts/State.svelte';
   import Waiting from '../parts/Waiting.svelte';
+  import Backups from './Backups.svelte';
   import Configuration from './Configuration.svelte';
   import DeviceLists from './DeviceLists.svelte';
   import { vmFacts } from './facts.svelte';
@@ -23,6 +24,7 @@
   import OpenTasks from './OpenTasks.svelte';
   import Placement from './Placement.svelte';
   import ResourceTabs from './ResourceTabs.svelte';
+  import Snapshots from './Snapshots.svelte';
   import Summary from './Summary.svelte';
   import Tags from './Tags.svelte';
 
@@ -117,6 +119,8 @@
       {/if}
       <Lifecycle {view} name={id} {details} isActive={!isStopped} isInPlace={hasDevices} />
     {:else}<Waiting on={loaded.request} what="hardware" />{/if}
+  {:else if tab === 'snapshots'}<Snapshots {view} name={id} />
+  {:else if tab === 'backups'}<Backups {view} name={id} />
   {:else if tab === 'placement'}
     <Placement {view} {name} situation={shown.situation} parts={['scores', 'rules']} />
   {:else if tab === 'events'}
