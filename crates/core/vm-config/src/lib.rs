@@ -3,6 +3,7 @@
 //! Functions that change a [`hafen_cib::Cib`] leave its version unchanged. The caller that commits the change raises it.
 
 mod adoption;
+pub mod chain_guard;
 mod definition;
 mod guest_shutdown;
 mod inventory;

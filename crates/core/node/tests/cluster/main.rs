@@ -5,6 +5,7 @@ mod access;
 mod alarms;
 mod attributes;
 mod bundles;
+mod chains;
 mod clocks;
 mod crooked;
 mod events;

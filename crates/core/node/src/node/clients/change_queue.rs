@@ -11,6 +11,7 @@ use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
 use hafen_protocol::MemberId;
 use hafen_protocol::message::{Change, ChangeSpec, ForwardedChange, Lineage, Message, Requester};
+use hafen_vm_config::chain_guard;
 
 use super::changes::no_quorum;
 use crate::edits;
@@ -212,6 +213,8 @@ impl Node {
             acl::allowed(&before, &next, user).map_err(|denied| Failure::from(&denied))?;
         }
         next.keep_lease_activation(&before);
+        chain_guard::enforce(&before, &mut next)
+            .map_err(|old| Failure::invalid(old.to_string(), &old.hint()))?;
         edits::ensure_nodes(&mut next, &self.replica.configured);
         stamp_author(asking, &mut next, &before, &self.replica.uname(member.host));
         let Version { admin_epoch, .. } = next.version();
