@@ -3,7 +3,7 @@
 //! It is a meta attribute of the VM's resource. So it shares the configuration's replication, history and undo, and changing it
 //! restarts nothing. The node adds it to each `start`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use hafen_cib::{Cib, Document, NodeId};
@@ -14,7 +14,7 @@ use hafen_vm_config::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Disk, DiskLog, IdentitySeed, PathRole, Requirement, domain, xl};
+use crate::{Chain, Disk, DiskLog, IdentitySeed, Layer, PathRole, Requirement, domain, xl};
 
 /// The minimum timeout of a Xen migration, and the lowest speed that the timeout allows for. Xen reports no progress.
 const XEN_MIGRATION_SECONDS: u64 = 1200;
@@ -118,6 +118,10 @@ pub struct VmDefinition {
     pub claims: BTreeSet<String>,
     /// The records about changes of its disks.
     pub disk_log: DiskLog,
+    /// The records about its snapshots and other changes of its layers.
+    pub chain: Chain,
+    /// The layers that it lists below each disk's top one, by the disk's target.
+    pub(crate) backing: BTreeMap<String, Vec<Layer>>,
     /// Why it can never migrate live.
     pub immovable: Option<String>,
     /// Descriptions of its other hot-pluggable devices.
@@ -185,6 +189,9 @@ impl VmDefinition {
     pub fn of_running(text: &str) -> Result<Self, String> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n") + "\n";
         let mut vm = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
+        if vm.hypervisor == Hypervisor::Xl {
+            vm.chain = Chain::of_xl(&text)?;
+        }
         if vm.name.trim() != vm.name
             || vm.name.contains(|sign: char| sign.is_control() || "/\"\\".contains(sign))
         {
@@ -310,9 +317,10 @@ impl VmDefinition {
         files: &[(String, String)],
         identities: IdentitySeed,
     ) -> Result<Self, String> {
+        let original = self.with_chain(&Chain::default())?;
         Self::parse(&match self.hypervisor {
-            Hypervisor::Xl => xl::cloned(self, name, files, identities),
-            _ => domain::cloned(self, name, files, identities)?,
+            Hypervisor::Xl => xl::cloned(&original, name, files, identities),
+            _ => domain::cloned(&original, name, files, identities)?,
         })
     }
 

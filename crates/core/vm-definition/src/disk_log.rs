@@ -166,6 +166,6 @@ impl VmDefinition {
         }
         change(&mut log);
         log.write(&mut document);
-        Self::parse(&document.to_xml())
+        self.followed_by(Self::parse(&document.to_xml())?)
     }
 }

@@ -101,9 +101,11 @@ pub(crate) fn read(text: &str) -> Result<VmDefinition, String> {
         sizes: sizes(domain).ok_or("<memory> or <vcpu> holds no whole number")?,
         disks: devices(domain).filter(|one| one.name() == "disk").filter_map(Disk::read).collect(),
         disk_log: DiskLog::read(domain),
+        chain: crate::Chain::of_domain(domain)?,
         ..VmDefinition::default()
     };
     requirements::read(domain, &mut vm);
+    vm.read_layers(domain);
     Ok(vm)
 }
 

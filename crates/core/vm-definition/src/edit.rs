@@ -303,8 +303,17 @@ impl VmDefinition {
             false => Ok(()),
         };
         match edit {
-            DeviceEdit::AddDrive(drive) => check_drive(drive),
+            DeviceEdit::AddDrive(drive) => {
+                self.chain.must_not_hold("").map_err(EditError::Chain)?;
+                check_drive(drive)
+            }
             DeviceEdit::RemoveDrive { target } | DeviceEdit::SetDrive { target, .. } => {
+                let keeps_layers = matches!(edit, DeviceEdit::SetDrive { change, .. } if change.bus.is_none() && change.is_read_only.is_none());
+                if !keeps_layers {
+                    self.chain
+                        .must_not_hold(&target.trim().to_ascii_lowercase())
+                        .map_err(EditError::Chain)?;
+                }
                 let mut jobs = self.disk_log.jobs.iter().cloned().chain(running.running_jobs());
                 let job = jobs.find(|job| job.target.eq_ignore_ascii_case(target.trim()));
                 job.map_or(Ok(()), |job| Err(EditError::BlockJob(job.target)))

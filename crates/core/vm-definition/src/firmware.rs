@@ -153,9 +153,9 @@ impl VmDefinition {
         self.firmware_state.paths().map(|path| Disk::raw("", path))
     }
 
-    /// Its drives, followed by [`Self::state_disks`].
+    /// Its drives, followed by [`Self::state_disks`] and [`Self::snapshot_layers`].
     pub fn all_disks(&self) -> Vec<Disk> {
-        self.disks.iter().cloned().chain(self.state_disks()).collect()
+        self.disks.iter().cloned().chain(self.state_disks()).chain(self.snapshot_layers()).collect()
     }
 
     /// Whether this definition of a new VM has such a state, and no place for it yet.

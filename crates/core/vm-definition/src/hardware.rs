@@ -170,6 +170,22 @@ impl VmDefinition {
         scope: ChangeScope,
         modified_ms: impl Fn(&str) -> Option<u64>,
     ) -> Result<UpdatedDefinition, String> {
+        let pivoted = self.with_pivots_of(running).map_err(|error| error.to_string())?;
+        pivoted.following_others(running, scope, modified_ms)
+    }
+
+    /// Follows the changes that no job of the cluster has made.
+    fn following_others(
+        &self,
+        running: &Self,
+        scope: ChangeScope,
+        modified_ms: impl Fn(&str) -> Option<u64>,
+    ) -> Result<UpdatedDefinition, String> {
+        let is_of_job = |key: &str| {
+            let target = key.strip_prefix("disk ").or(key.strip_prefix("chain "));
+            let mut disks = running.disks.iter().filter(|disk| Some(disk.target.as_str()) == target);
+            key.starts_with("job ") || disks.any(|disk| self.is_between_steps(disk))
+        };
         let (mut own, live) = (parse(&self.text)?, parse(&running.text)?);
         let now = Hardware::of(running, live.root());
         let defined = Hardware::of(self, own.root());
@@ -181,7 +197,7 @@ impl VmDefinition {
         for key in &changed {
             let own_key = defined.key_for(key, &earlier, &now);
             // The definition has the change already if the cluster has made it.
-            if defined.0.get(&own_key) != now.0.get(key) {
+            if defined.0.get(&own_key) != now.0.get(key) && !is_of_job(key) {
                 copy_part(&mut own, live.root(), key, &own_key);
                 is_changed = true;
             }
@@ -192,12 +208,13 @@ impl VmDefinition {
             }
         }
         log.jobs = DiskLog::jobs_of(live.root());
+        log.jobs.retain(|job| !self.owns_block_job(job));
         if !is_changed && log == self.disk_log {
             return Ok(UpdatedDefinition { definition: self.clone(), baseline });
         }
         log.write(&mut own);
         set_metadata(&mut own, BASELINE_NAMESPACE, None);
-        Ok(UpdatedDefinition { definition: Self::parse(&own.to_xml())?, baseline })
+        Ok(UpdatedDefinition { definition: self.followed_by(Self::parse(&own.to_xml())?)?, baseline })
     }
 }
 

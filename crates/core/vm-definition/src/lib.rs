@@ -2,6 +2,7 @@
 
 mod baseline;
 mod boot_entries;
+mod chain;
 mod cloud_init;
 mod definition;
 mod device;
@@ -17,6 +18,7 @@ mod need;
 mod platform;
 mod recipe;
 mod requirements;
+mod restored;
 mod tree;
 mod vlan;
 mod words;
@@ -28,6 +30,10 @@ pub use baseline::{
     known_cpu_models, shared_cpu, shared_machine,
 };
 pub use boot_entries::with_boot_entries;
+pub use chain::{
+    Chain, ChainError, ChainJob, ChainJobKind, Layer, Merge, NewSnapshot, SNAPSHOTS_MAXIMUM, SavedFirmware,
+    Snapshot, SnapshotState,
+};
 pub use cloud_init::{
     CLOUD_INIT_FOLDER, CLOUD_INIT_VOLUME_BYTES, CloudInit, CloudInitVolume, GuestAddress, SshKey, UserData,
     UserName, is_cloud_init_volume,
@@ -50,5 +56,6 @@ pub use hardware::{BASELINE_NAMESPACE, ChangeScope, Hardware, UpdatedDefinition}
 pub use need::{PathRole, Requirement};
 pub use platform::{Chipset, Clock, CpuModel, Firmware, GuestOs, HardwareSpec, Identity, MachineType};
 pub use recipe::{DefinitionSpec, IdentitySeed};
+pub use restored::{RestorePlan, RestoredDefinition, TEST_RESTORE_PREFIX};
 pub use vlan::VlanBridge;
 pub use words::parse_switch;

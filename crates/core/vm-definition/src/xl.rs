@@ -152,7 +152,8 @@ impl VmDefinition {
     /// This definition for xl with the disks that were attached, replaced or detached since the baseline.
     pub fn following_xl(&self, running: &[String], baseline: &Hardware) -> Result<UpdatedDefinition, String> {
         let now = Hardware::of_xl(running);
-        Ok(UpdatedDefinition { definition: self.with_xl_changes(running, baseline, &now)?, baseline: now })
+        let definition = self.followed_by(self.with_xl_changes(running, baseline, &now)?)?;
+        Ok(UpdatedDefinition { definition, baseline: now })
     }
 
     /// Returns the disks and CDs on which this definition and its running domain last matched. Without `before`, it starts from

@@ -13,10 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::pci::controllers;
 use super::{ColdReason, DeviceEdit, EditError, HotPlug, Live, boot, find_card, find_drive};
 use crate::xl::{disk, list, option};
-use crate::{
-    Card, DiskFormat, Drive, DriveKind, Hypervisor, ListedCard, ListedDrive, Mac, PathRole, Requirement,
-    VmDefinition,
-};
+use crate::{Card, DiskFormat, Drive, DriveKind, Hypervisor, ListedCard, ListedDrive, Mac, VmDefinition};
 
 /// A [`DeviceEdit`] that is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,8 +128,7 @@ impl DeviceChange {
                         && (new.kind == DriveKind::Disk || drive.target == self.device())
                 };
                 // A snapshot turns a disk into a backing file.
-                let is_base =
-                    |path: &String| vm.needs.contains(&Requirement::Path(PathRole::Base, path.clone()));
+                let is_base = |path: &String| vm.backing_files().any(|base| base == path);
                 let is_written = new.kind == DriveKind::Disk && !new.is_read_only;
                 vm.drives().iter().any(is_it) || is_written && new.source.as_ref().is_some_and(is_base)
             }

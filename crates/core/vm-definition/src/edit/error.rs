@@ -89,6 +89,7 @@ pub enum EditError {
     },
     /// A block job is moving this disk.
     BlockJob(String),
+    Chain(crate::ChainError),
     Bridge(String),
     /// A card that is not on a bridge cannot get a VLAN tag.
     NoBridge,
@@ -149,6 +150,7 @@ impl fmt::Display for EditError {
             Self::PciSlot(slot) => {
                 write!(out, "the PCI slot {slot} is not free. Choose a free one from 3 to 30")
             }
+            Self::Chain(error) => write!(out, "{error}"),
             Self::Xl(limit) => write!(out, "{limit}"),
             Self::Vlan(why) | Self::Invalid(why) => out.write_str(why),
         }
