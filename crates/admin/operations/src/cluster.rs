@@ -16,7 +16,7 @@ use crate::rights::refuse_beyond_role;
 use crate::self_fencing::refuse_short_lease;
 use crate::timing_limits::check_timings;
 use crate::validity::{count, fault, stays_valid};
-use crate::vms::disk_warnings;
+use crate::vms::{disk_warnings, refuse_old_chains};
 use crate::{ChangeError, Failure, ResourceLookup};
 
 /// Limit of attempts when concurrent changes keep coming first.
@@ -277,6 +277,7 @@ impl Cluster {
                         check(client, self.consent.as_ref(), &before, &after)?;
                     }
                     if is_asked {
+                        refuse_old_chains(&before, &after)?;
                         disk_warnings(&before, &after).iter().for_each(|text| self.consent.warn(text));
                     }
                     // Ask only once, even if the change is retried.
@@ -301,6 +302,7 @@ impl Cluster {
     /// Applies edits of named objects, all or none. They override concurrent changes of the same objects. `without_quorum` allows
     /// them in a partition without quorum.
     pub fn edit(&mut self, mut edits: Vec<Edit>, without_quorum: bool) -> Result<(), Failure> {
+        self.check_loaded_disks(&edits)?;
         let edited = |cib: &Cib| {
             let edited = hafen_api::edited(cib, &edits);
             edited.map_err(|failure| Failure::Daemon(ClientError::Refused(failure)))

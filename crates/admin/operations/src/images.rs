@@ -297,11 +297,9 @@ pub fn users(cib: &Cib) -> BTreeMap<String, Vec<String>> {
     let mut users: BTreeMap<String, Vec<String>> =
         all(cib).into_iter().map(|image| (image.path, Vec::new())).collect();
     for vm in virtual_machines(cib) {
-        let stored =
-            VmDefinition::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|vm| vm.disks);
-        for path in
-            stored.map(|disk| disk.source).chain(vm.definition.into_iter().flat_map(|plain| plain.disks))
-        {
+        let stored = VmDefinition::stored(cib, &vm.id).and_then(Result::ok).unwrap_or_default();
+        let layers = stored.disks.iter().map(|disk| &disk.source).chain(stored.backing_files());
+        for path in layers.cloned().chain(vm.definition.into_iter().flat_map(|plain| plain.disks)) {
             if let Some(vms) = users.get_mut(&path).filter(|vms| !vms.contains(&vm.id)) {
                 vms.push(vm.id.clone());
             }

@@ -4,12 +4,14 @@
 mod abilities;
 mod advice;
 mod baseline;
+mod chain;
 mod change;
 mod clone;
 mod commit;
 mod create;
 mod delete;
 mod devices;
+mod disk_host;
 mod disks;
 mod firmware;
 mod follow;
@@ -24,7 +26,9 @@ mod planned_disks;
 mod recheck;
 mod rename;
 mod resource;
+mod restore;
 mod sizes;
+mod snapshots;
 mod space;
 mod spec;
 mod storage;
@@ -46,7 +50,7 @@ use crate::{ChangePreview, Cluster, Failure, reconfigured};
 pub use abilities::{Abilities, default_disk_mib};
 pub use change::{GUESTS_BUSY, Resize};
 pub use clone::CloneSpec;
-pub use commit::{ChangeVm, CloneVm, CreateVm, VmWork};
+pub use commit::{ChangeVm, CloneVm, CreateVm, RestoreVm, VmWork};
 pub use delete::DeleteVm;
 pub use devices::{CardListing, ChangeDevices, DeviceSpec, DriveListing, Pending, TpmChange};
 pub(crate) use disks::{NewDisks, is_silent};
@@ -61,12 +65,14 @@ pub use offline::OfflineState;
 pub use recheck::VM_TROUBLES;
 pub use rename::RenameVm;
 pub use resource::is_unfit;
+pub use restore::{ConfigurationPart, RestoreInPlace, RestoreSpec, TestReport, TestRestore};
 pub(crate) use sizes::fill_host;
 pub use sizes::largest_host;
+pub use snapshots::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};
 pub use spec::{DiskSource, DiskSpec, Storage, VmKind, VmSpec, default_sizes, parse_disk_mib};
 pub use storage::OLD_STORAGE;
 pub(crate) use template::{refuse_during_clones, refuse_template_start, template_cannot_start};
-pub(crate) use undo::disk_warnings;
+pub(crate) use undo::{disk_warnings, refuse_old_chains};
 
 /// A change that has been checked on all hosts.
 pub struct PreparedChange {
@@ -105,6 +111,8 @@ pub struct PreparedChange {
     title: Option<String>,
     /// Set for the import of a VM from another hypervisor.
     import: Option<foreign::ImportSteps>,
+    /// Set for a restore from a backup.
+    restore: Option<restore::RestoreTask>,
     /// A disk to enlarge instead of a configuration change: the resource, the disk's name, and the size in MiB.
     growth: Option<(String, String, u64)>,
     /// Requests to send after the commit: the host, the request, and the message if it fails.
@@ -113,6 +121,8 @@ pub struct PreparedChange {
     first_start: Option<String>,
     /// A change of a device. Its task stores the definition by itself.
     devices: Option<ChangeDevices>,
+    /// A snapshot or a move of a disk, whose task does so too.
+    layers: Option<LayerWork>,
 }
 
 impl PreparedChange {
@@ -134,6 +144,7 @@ impl PreparedChange {
             is_original_shared: false,
             title: None,
             import: None,
+            restore: None,
             source_bytes: std::collections::BTreeMap::new(),
             empty_states: Vec::new(),
             sharers: Vec::new(),
@@ -141,6 +152,7 @@ impl PreparedChange {
             afterwards: Vec::new(),
             first_start: None,
             devices: None,
+            layers: None,
         }
     }
 
@@ -162,6 +174,7 @@ impl PreparedChange {
     pub fn is_empty(&self) -> bool {
         self.base == self.work
             && self.devices.is_none()
+            && self.layers.is_none()
             && self.afterwards.is_empty()
             && self.growth.is_none()
             && self.plain.is_none()

@@ -34,8 +34,9 @@ impl Devices {
             Hypervisor::Kvm | Hypervisor::LibvirtXen => libvirt_bridges(&vm.text),
         };
         let mut disks: Vec<String> = disks.map(|disk| disk.source.clone()).collect();
-        // The probe of a disk also covers the firmware's state beside it.
-        for state in vm.firmware_state.paths() {
+        // The probe of a disk also covers the firmware's state and the lower layers beside it.
+        let layers = vm.snapshot_layers();
+        for state in vm.firmware_state.paths().chain(layers.iter().map(|layer| &layer.source)) {
             if disks.iter().all(|disk| Path::new(disk).parent() != Path::new(state).parent()) {
                 disks.push(state.clone());
             }

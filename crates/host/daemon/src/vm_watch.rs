@@ -227,7 +227,8 @@ impl VmWatch {
         {
             self.checked = inputs;
             self.recheck.start(&self.socket, "check of the VMs' hosts".to_owned(), move |cluster| {
-                Ok((cluster.recheck_guests()?, now.elapsed()))
+                let (is_soon, has_swept) = (cluster.recheck_guests(), cluster.sweep_all_layers());
+                Ok((is_soon? | has_swept?, now.elapsed()))
             });
         }
     }

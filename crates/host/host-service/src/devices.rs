@@ -3,7 +3,7 @@
 //! A call can arrive late or twice. So each one takes the lock of the VM's devices, reads what the VM runs with, and does only what
 //! is still missing. Only the copy that the agent has seen running counts as the VM.
 
-mod libvirt;
+pub(crate) mod libvirt;
 mod xl;
 
 use std::fs::File;
@@ -95,6 +95,9 @@ fn plug(PlugDevice { resource, vm, change, is_forced }: PlugDevice) -> Result<Pl
     if let Err(why) = provide(&resource, &change, &held.running.definition) {
         return Ok(Plugged::Refused(why));
     }
+    if steps.iter().any(HotPlug::is_unplug) {
+        hafen_hypervisor::backup::interrupt(&vm.name, crate::deadline());
+    }
     for step in &steps {
         match held.domain.apply(step, is_forced) {
             Step::Done => {}
@@ -122,6 +125,9 @@ fn drop_used(candidates: &mut Vec<String>, vm: &VmDefinition, named: impl Fn(&st
             candidates.retain(|volume| *volume != used);
         }
     }
+    let of_job: Vec<String> =
+        vm.chain.job.iter().flat_map(|job| &job.files).filter_map(|path| named(path)).collect();
+    candidates.retain(|volume| !of_job.contains(volume));
 }
 
 impl Held {

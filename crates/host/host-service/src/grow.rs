@@ -21,7 +21,7 @@ use crate::volumes::ActivationGuard;
 use crate::{deadline, running, volumes};
 
 /// Offset of the virtual disk size in a qcow2 header.
-const QCOW2_SIZE_OFFSET: u64 = 24;
+pub(crate) const QCOW2_SIZE_OFFSET: u64 = 24;
 
 fn disk<'g>(vm: &'g VmDefinition, target: &str) -> Result<&'g Disk, String> {
     vm.disks
@@ -79,9 +79,11 @@ fn size_of_disk(disk: &Disk) -> Result<u64, String> {
 }
 
 pub(crate) fn grow(vm: &VmDefinition, target: &str, mib: u64) -> Result<(), String> {
+    vm.chain.must_not_hold(target).map_err(|error| error.to_string())?;
     if mib < size_mib(vm, target)? {
         return Err("a disk cannot shrink".to_owned());
     }
+    hafen_hypervisor::backup::interrupt(&vm.name, deadline());
     let (disk, live) = (disk(vm, target)?, running(vm)?);
     // The running VM has another name for a disk that waits for another bus, and lacks one that waits for the next start.
     let attached = live.iter().flat_map(|live| &live.disks).find(|one| one.source == disk.source);

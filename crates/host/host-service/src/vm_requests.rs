@@ -70,7 +70,8 @@ fn add_disks(methods: &mut Methods) {
     methods.add(|call::GetFootprints { sources }| {
         Ok(sources.iter().map(|(source, is_qcow)| images::footprint(source, *is_qcow)).collect())
     });
-    methods.add(|call::GetOverlays { vm }| Ok(overlays::newer(&vm.disks, &vm.disk_log)));
+    methods.add(|_: call::KeepsChains| Ok(()));
+    methods.add(|call::GetOverlays { vm }| Ok(overlays::newer(&vm)));
     methods.add(|call::GetDiskSize { vm, target }| grow::size_mib(&vm, &target));
     methods.add(|call::GrowDisk { vm, target, mib }| grow::grow(&vm, &target, mib));
     methods.add_with_state(|state, _: call::AwaitDiskChanges| {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_operations::hypervisor::Overlay;
-use hafen_vm_definition::{Disk, DiskLog};
+use hafen_vm_definition::{Disk, VmDefinition};
 
 use crate::files::real;
 use crate::images;
@@ -34,9 +34,16 @@ fn files_in(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
 }
 
 /// Returns the overlays that are at least as new as the disk below them, for each disk the newest first. Searches the folders of
-/// the VM's current and former files.
-pub fn newer(disks: &[Disk], log: &DiskLog) -> Vec<Overlay> {
-    let written = disks.iter().filter(|disk| disk.is_exclusive());
+/// the VM's current and former files. The cluster's own jobs write no overlay that the definition does not have as a layer.
+pub fn newer(vm: &VmDefinition) -> Vec<Overlay> {
+    let (log, spare) = (&vm.disk_log, vm.spare_files());
+    let spare: Vec<PathBuf> = spare.iter().filter_map(|file| real(file).ok()).collect();
+    let is_of_job = |path: &PathBuf| {
+        let is_temporary =
+            path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b".hafen-"));
+        is_temporary || spare.contains(path)
+    };
+    let written = vm.disks.iter().filter(|disk| disk.is_exclusive());
     let disks: Vec<_> = written
         .filter_map(|disk| Some((disk, real(&disk.source).ok()?, modified_ms(&disk.source)?)))
         .collect();
@@ -47,6 +54,7 @@ pub fn newer(disks: &[Disk], log: &DiskLog) -> Vec<Overlay> {
     files.retain(|(at_ms, path)| {
         log.retired().all(|(file, until_ms)| *at_ms > until_ms || real(file).ok().as_ref() != Some(path))
     });
+    files.retain(|(_, path)| !is_of_job(path));
     files.sort_by(|one, other| other.cmp(one));
     let mut found = Vec::new();
     for (disk, base, base_ms) in &disks {
@@ -79,14 +87,15 @@ pub fn newer_bases(disk: &Disk) -> Vec<PathBuf> {
 mod tests {
     use std::time::Duration;
 
-    use hafen_vm_definition::VmDefinition;
+    use hafen_vm_definition::ChainJobKind;
 
     use super::*;
 
     #[test]
     fn only_an_overlay_that_is_newer_and_not_retired_counts() {
         let folder = tempfile::tempdir().expect("a folder");
-        let [base, top] = ["base", "top"].map(|name| folder.path().canonicalize().expect("there").join(name));
+        let [base, top] =
+            ["base", "a-layer-1"].map(|name| folder.path().canonicalize().expect("there").join(name));
         let touch = |path: &Path, seconds| {
             let file = fs::OpenOptions::new().append(true).create(true).open(path).expect("opened");
             file.set_modified(UNIX_EPOCH + Duration::from_secs(seconds)).expect("set");
@@ -95,7 +104,6 @@ mod tests {
             "<domain type='kvm'><name>a</name><memory>65536</memory><devices><disk><source file='{}'/><target dev='vda'/></disk></devices></domain>",
             base.display()
         );
-        let newer = |guest: &VmDefinition| newer(&guest.disks, &guest.disk_log);
         let guest = VmDefinition::parse(&xml).expect("a domain");
         touch(&base, 20);
         images::tests::qcow2(&top, "base", "");
@@ -107,5 +115,9 @@ mod tests {
         assert_eq!(newer(&retired).len(), 0);
         touch(&top, 40);
         assert_eq!(newer(&retired).len(), 1);
+        let kind = ChainJobKind::Create { snapshot: "s".to_owned() };
+        let creating = retired.begin_job("1", kind, &[top.display().to_string()]).expect("a job");
+        assert_eq!(newer(&creating).len(), 0, "a failover must not wait for the empty overlay of a job");
+        assert_eq!(newer(&creating.end_job("1").expect("ended")).len(), 0);
     }
 }

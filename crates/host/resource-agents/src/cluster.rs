@@ -16,7 +16,7 @@ use hafen_operations::{Cluster, Failure};
 use hafen_site_config::Site;
 use hafen_sys::Deadline;
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::{Disk, DiskLog, PathRole, VmDefinition};
+use hafen_vm_definition::{Disk, PathRole, VmDefinition};
 
 /// How long a comparison of CPUs is tried again. It outlasts a restart of either daemon.
 const CPU_WAIT: Duration = Duration::from_secs(10);
@@ -128,8 +128,10 @@ pub(crate) fn refuse_other_vendor(target: &str) -> Result<(), AgentError> {
 pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
     let mut all = Vec::new();
     for vm in virtual_machines(cib) {
-        let stored =
-            VmDefinition::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
+        let stored = VmDefinition::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| {
+            let layers = guest.snapshot_layers();
+            guest.disks.into_iter().chain(layers)
+        });
         let format =
             cib.resource(&vm.id).and_then(|one| one.instance_attribute("disk_format")).unwrap_or("raw");
         let plain = vm
@@ -174,8 +176,7 @@ fn refuse_changed_bases(resource: &str, disks: &[Disk]) -> Result<(), AgentError
 /// Refuses a start from a disk that may be older than the guest's last writes.
 pub(crate) fn refuse_stale_disks(
     resource: &str,
-    disks: &[Disk],
-    log: &DiskLog,
+    vm: &VmDefinition,
     is_stored: bool,
 ) -> Result<(), AgentError> {
     let refuse = |what: String| {
@@ -185,7 +186,7 @@ pub(crate) fn refuse_stale_disks(
         };
         Err(AgentError::new(OcfCode::Configured, format!("{what}. {fix}")))
     };
-    if let Some(job) = log.jobs.first() {
+    if let Some(job) = vm.disk_log.jobs.first() {
         return refuse(format!(
             "{} was being moved from {} to {} when the VM ended, so either may be outdated. {}",
             job.target,
@@ -194,8 +195,8 @@ pub(crate) fn refuse_stale_disks(
             job.advice()
         ));
     }
-    refuse_changed_bases(resource, disks)?;
-    let mut found = overlays::newer(disks, log);
+    refuse_changed_bases(resource, &vm.disks)?;
+    let mut found = overlays::newer(vm);
     let written = if found.is_empty() { Vec::new() } else { written_disks() };
     let owner =
         |overlay: &Overlay| written.iter().find(|(.., file)| file.as_os_str() == overlay.file.as_str());

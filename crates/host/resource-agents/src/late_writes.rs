@@ -44,7 +44,8 @@ pub(crate) fn stored_disks() -> Vec<String> {
         let resource = std::env::var("OCF_RESOURCE_INSTANCE").ok()?;
         VmDefinition::stored(&crate::cluster::configuration()?, &resource)?.ok()
     };
-    let disks = stored().map(|guest| guest.disks).unwrap_or_default();
+    // A merge writes the lower layers too.
+    let disks = stored().map(|guest| [guest.snapshot_layers(), guest.disks].concat()).unwrap_or_default();
     disks.into_iter().filter(|disk| disk.role == PathRole::Disk).map(|disk| disk.source).collect()
 }
 

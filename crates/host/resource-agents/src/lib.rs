@@ -8,6 +8,7 @@
 
 mod absence;
 pub mod accel;
+mod chain;
 mod cloud_init;
 mod cluster;
 pub mod consoles;
@@ -126,7 +127,12 @@ pub fn main(name: &str, action: &str) -> i32 {
         "qemu" => late_writes::with_last_read(action, qemu::main, late_writes::qemu_disks),
         "qemu-receiver" => qemu::receiver::main(Path::new(action)),
         "ping" => ping::main(action),
-        _ if storage::NAMES.contains(&name) => storage::main(name, action),
+        _ if storage::NAMES.contains(&name) => {
+            if action == "stop" {
+                hafen_hypervisor::backup::interrupt_stopped();
+            }
+            storage::main(name, action)
+        }
         storage::replicas::HANDLER => storage::replicas::handler(action),
         storage::proof::NAME => storage::proof::main(),
         "systemd" => systemd::main(action),

@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
-use hafen_vm_config::{DEFINITION, SHUTDOWN_LIMIT};
-use hafen_vm_definition::VmDefinition;
+use hafen_vm_config::SHUTDOWN_LIMIT;
 
 /// Returns the VM's definition that the cluster sends with a start, if it stores one.
 pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, AgentError> {
-    let found = match std::env::var(format!("OCF_RESKEY_CRM_meta_{DEFINITION}")) {
-        Ok(packed) => VmDefinition::unpack(&packed).map(|guest| Some(guest.text)),
-        Err(_) if is_required => {
+    let found = match crate::chain::ordered() {
+        Some(sent) => sent.map(|guest| Some(guest.text)),
+        None if is_required => {
             Err("the guest has no definition. Give it one with `hafen vm import FILE`".to_owned())
         }
-        Err(_) => Ok(None),
+        None => Ok(None),
     };
     found.map_err(|why| AgentError::new(OcfCode::Configured, why))
 }

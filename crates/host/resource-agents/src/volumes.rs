@@ -10,16 +10,15 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use hafen_hypervisor::device_lock;
 use hafen_hypervisor::files::definition;
 use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::{backup, device_lock};
 use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_storage::volumes::{self, POOLS_DIR};
 use hafen_sys::Deadline;
 use hafen_system::HostError;
-use hafen_vm_config::DEFINITION;
-use hafen_vm_definition::VmDefinition;
 
+use crate::chain;
 use crate::operation::OperationMeta;
 
 /// Timeout for changing the locks after an action. Hung storage must not make a stop fail.
@@ -30,15 +29,15 @@ const HOT_PLUG_WAIT: Duration = Duration::from_secs(20);
 /// Returns the volumes in a VM's definition, and those that were activated for it.
 fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
-    let sent =
-        variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| VmDefinition::unpack(&packed).ok());
-    let stored = || VmDefinition::stored(&crate::cluster::configuration()?, resource)?.ok();
-    let guest =
-        sent.or_else(stored).or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();
-    volumes::with_noted(
-        resource,
-        &guest.all_disks().iter().filter_map(|disk| volumes::named(&disk.source)).collect::<Vec<_>>(),
-    )
+    let known = chain::ordered().and_then(Result::ok).or_else(|| chain::stored(resource));
+    let guest = known.or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();
+    let disks = guest.all_disks();
+    let paths = disks.iter().map(|disk| &disk.source).chain(guest.backing_files());
+    let defined: Vec<String> = paths.filter_map(|path| volumes::named(path)).collect();
+    let mut all = volumes::with_noted(resource, &defined);
+    // A layer that the VM has dropped may be deleted already.
+    all.retain(|volume| defined.contains(volume) || Path::new("/dev").join(volume).exists());
+    all
 }
 
 /// Runs an agent's action, with the volume changes before and after it. `file_parameter` is the parameter that has the path of
@@ -57,9 +56,18 @@ pub(crate) fn with_volumes(
     let operation = OperationMeta::from_variables(|name| std::env::var(name).ok());
     let (resource, deadline) =
         (std::env::var("OCF_RESOURCE_INSTANCE").unwrap_or_default(), Deadline::after(operation.own_limit()));
+    // A backup may hold the lock, and another may begin until the agent has it. Only a migration must wait for its end.
+    let end_backup = |wait| backup::interrupt_resource(&resource, deadline.at_most(wait));
+    end_backup(Duration::ZERO);
     // The action goes on without the lock: a hot-plug that hangs must not keep the VM from starting or leaving.
     let _no_hot_plug = matches!(action, "start" | "migrate_to")
         .then(|| device_lock::lock(&resource, deadline.at_most(HOT_PLUG_WAIT.min(operation.timeout / 6))));
+    if action == "start" {
+        chain::begin_start(&resource, deadline)?;
+    }
+    if action == "migrate_to" {
+        end_backup(operation.timeout / 6);
+    }
     if !Path::new(POOLS_DIR).exists() {
         return act(action);
     }
@@ -69,7 +77,7 @@ pub(crate) fn with_volumes(
         all => work(all).map_err(|error| AgentError::generic(format!("cannot activate its disks: {error}"))),
     };
     match (action, &operation.migrate_target) {
-        ("start", _) => before(&|all| volumes::own(&resource, all))?,
+        ("start", _) => chain::retry_during_job(deadline, || before(&|all| volumes::own(&resource, all)))?,
         ("migrate_to", Some(target)) => before(&|all| volumes::share(&resource, all, target))?,
         _ => {}
     }

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{COPY_TIMEOUT, Footprint, HostSupport, HypervisorFacts, NewFile, Overlay, ReportedVm};
 
 hafen_rpc::calls! {
+    /// Does nothing. A host that offers it handles the layers of disks.
+    "hypervisor.keeps-chains" => KeepsChains {} -> ();
     /// Reports the host's capacity and hypervisors.
     "hypervisor.facts" => GetFacts {} -> HypervisorFacts;
     /// Reports the machine types of the host's QEMU, and its CPU models if `with_cpus`. Without `has_kvm`, they are those of emulation.

@@ -93,6 +93,7 @@ impl PreparedChange {
                 "the name, the UUID and the hypervisor of a VM cannot change. `hafen vm clone` makes a new VM",
             );
         }
+        let new = new.succeeding(&old)?;
         let running = self.hosts.running(&old.name)?;
         let homes = running.as_ref().map_or_else(|| self.homes(vm, &[]), |(host, _)| vec![host.clone()]);
         let fit = self.hosts.fit(&self.base, new.hypervisor, &new.needs, &homes)?;
@@ -209,6 +210,8 @@ impl Cluster {
             return refuse(format!("{target} of {vm} has {}, and a disk cannot shrink", format_mib(now)));
         }
         if mib > now {
+            // The layer of a snapshot would be too small for the merge.
+            guest.chain.must_not_hold(&target)?;
             change.lines.push(format!(
                 "Enlarge {target} of {vm} from {} to {}. That cannot be undone.",
                 format_mib(now),

@@ -81,6 +81,15 @@ impl Cluster {
         let original = stored(&change.base, vm)?;
         change.must_be_free(name)?;
         self.must_be_off(&change, vm, &original, "while its disks are copied")?;
+        if original
+            .snapshot_layers()
+            .iter()
+            .any(|layer| pool_of_volume(&change.base, &layer.source).is_some())
+        {
+            return refuse(format!(
+                "{vm} has snapshots on volumes, which cannot be cloned. Delete them first"
+            ));
+        }
         let mut files = change.plan_copies(&original, spec)?;
         let copies: Vec<(String, String)> =
             files.iter().filter_map(|file| Some((file.original.clone()?, file.path.clone()))).collect();

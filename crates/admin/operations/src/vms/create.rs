@@ -136,6 +136,9 @@ impl PreparedChange {
         meta: &[(&str, &str)],
     ) -> Result<(), Failure> {
         self.hosts.check_writers(&fit.home, &files)?;
+        let is_new = |disk: &hafen_vm_definition::Disk| files.iter().any(|file| file.path == disk.source);
+        let has_new_disks = guest.disks.iter().filter(|disk| disk.is_exclusive()).all(is_new);
+        let guest = if has_new_disks { guest.after_removed(&self.base)? } else { guest };
         let guest: VmDefinition =
             self.hosts.ask(&fit.home, &CompleteDefinition { vm: guest, is_strict: false })?;
         self.lines.insert(0, format!("Create {} with {}.", guest.name, sizes_in_words(&guest)));

@@ -31,11 +31,12 @@ impl PreparedChange {
     ) -> Result<BTreeSet<String>, Failure> {
         let bases = self.hosts.bases(host, &vms)?;
         let files = vms.into_iter().flat_map(|(_, vm)| {
+            let spare = vm.spare_files();
             let needed = vm
                 .needs
                 .into_iter()
                 .filter_map(|need| if let Requirement::Path(_, path) = need { Some(path) } else { None });
-            needed.chain(vm.disks.into_iter().map(|disk| disk.source)).chain(vm.nvram)
+            needed.chain(vm.disks.into_iter().map(|disk| disk.source)).chain(vm.nvram).chain(spare)
         });
         Ok(self.hosts.resolve(host, files.chain(bases.into_keys()))?.into_values().collect())
     }
@@ -76,10 +77,10 @@ impl PreparedChange {
     }
 }
 
-/// Returns the disks, UEFI variables and TPM state that a VM writes and does not share.
+/// Returns the disks, snapshots, UEFI variables and TPM state that a VM writes and does not share.
 fn written_files(guest: &VmDefinition) -> Vec<String> {
     let disks = guest.all_disks().into_iter().filter(|disk| disk.is_exclusive()).map(|disk| disk.source);
-    disks.chain(guest.nvram.clone()).collect()
+    disks.chain(guest.nvram.clone()).chain(guest.spare_files()).collect()
 }
 
 fn delete(cib: &mut Cib, vm: &str) -> Result<(), Failure> {

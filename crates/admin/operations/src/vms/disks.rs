@@ -38,8 +38,9 @@ pub(crate) fn is_silent(failure: &Failure) -> bool {
 
 /// Returns the disks, images and UEFI variables that the configuration names.
 pub(super) fn named_files(cib: &Cib) -> BTreeSet<String> {
-    let stored = all_stored(cib)
-        .flat_map(|(_, vm)| vm.all_disks().into_iter().map(|disk| disk.source).chain(vm.nvram));
+    let stored = all_stored(cib).flat_map(|(_, vm)| {
+        vm.all_disks().into_iter().map(|disk| disk.source).chain(vm.spare_files()).chain(vm.nvram)
+    });
     let plain = virtual_machines(cib).into_iter().filter_map(|vm| vm.definition).flat_map(|vm| vm.disks);
     stored.chain(plain).chain(crate::images::all(cib).into_iter().map(|image| image.path)).collect()
 }
@@ -110,6 +111,7 @@ fn step_of(file: &NewFile) -> String {
     match (&file.content, file.source(), &file.original) {
         (Content::Image { origin: url @ Origin::Url { .. }, .. }, ..) => format!("Downloading {url}"),
         (Content::Image { origin, .. }, ..) => format!("Copying {origin}"),
+        (Content::Restored { source, .. }, ..) => format!("Restoring {}", source.item),
         (_, Some(source), _) => format!("Copying {source}"),
         (.., Some(original)) => format!("Copying {original}"),
         _ => format!("Creating {}", file.path),
@@ -117,7 +119,7 @@ fn step_of(file: &NewFile) -> String {
 }
 
 /// The new disks of a VM, or a new image.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct NewDisks {
     /// The host that writes them, except those whose source is on another host.
     pub(crate) host: String,

@@ -73,7 +73,7 @@ impl Cluster {
         self.commit_if_harmless(&cib, &work)
     }
 
-    fn order_after_new_storage<'a>(
+    pub(super) fn order_after_new_storage<'a>(
         &mut self,
         base: &Cib,
         vm: &str,

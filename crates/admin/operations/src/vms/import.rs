@@ -138,7 +138,8 @@ impl PreparedChange {
                 HostAction::SetBaseline(SetBaseline { vm: guest, baseline }),
                 meaning,
             ));
-            guest = definition;
+            // The disks of a running domain are current.
+            guest = definition.after_removed(&self.base)?;
         }
         let homes =
             running.as_ref().map_or_else(|| self.homes(&id, &holders), |(host, _)| vec![host.clone()]);

@@ -13,6 +13,7 @@ use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 use hafen_vm_definition::{Hypervisor, PathRole, Requirement, VmDefinition};
 
 use super::PreparedChange;
+use super::chain::snapshot_warning;
 use super::host_fit::{Fit, OfferReplies, Shortfall, needs_of};
 use super::resource::{Ban, is_banned};
 use super::storage::{leave, needed_by, old_storage};
@@ -39,6 +40,15 @@ struct Subject {
 impl Subject {
     fn live(&self) -> Option<&VmDefinition> {
         self.running.as_ref()?.1.live.as_ref()
+    }
+
+    /// Returns a warning about its snapshots, or about those of libvirt. Only these and block jobs make a domain busy.
+    fn snapshot_warning(&self) -> Option<String> {
+        let has_job = self.definition.chain.job.is_some()
+            || self.live().is_none_or(|live| !live.running_jobs().is_empty());
+        let busy = self.running.as_ref().and_then(|(_, found)| found.busy.as_ref()).filter(|_| !has_job);
+        let of_libvirt = busy.map(|why| format!("{} cannot migrate live, because {why}", self.vm.id));
+        of_libvirt.or_else(|| snapshot_warning(&self.vm.id, &self.definition, now()))
     }
 }
 
@@ -182,7 +192,10 @@ impl PreparedChange {
                 self.base.configured_nodes().map(|node| node.uname().to_owned()).filter(|host| host != home);
             return vec![obstacle(&others.collect::<Vec<_>>(), why)];
         }
-        let mut all = Vec::from_iter(found.busy.clone().map(|why| obstacle(&[], why)));
+        // A migration cancels the block jobs of the cluster's own tasks, so a drain need not wait for them.
+        let is_own_job = subject.definition.chain.job.is_some() && !live.running_jobs().is_empty();
+        let mut all =
+            Vec::from_iter(found.busy.clone().filter(|_| !is_own_job).map(|why| obstacle(&[], why)));
         for ((need, how), hosts) in fit.ties.iter().filter(|(_, hosts)| !hosts.contains(home)) {
             let reason = format!("on {}, {} {}", hosts.join(", "), need.subject(), how.text());
             if need.is_for_migration()
@@ -282,6 +295,7 @@ impl Cluster {
                 }
             }
         }
+        troubles.extend(subjects.iter().filter_map(Subject::snapshot_warning));
         self.publish_findings(&change, &obstacles, &troubles)?;
         self.commit_if_harmless(&change.base, &change.work)?;
         self.commit_if_harmless(&change.base, &released)?;

@@ -48,6 +48,7 @@ impl Cluster {
         {
             return refuse(format!("{vm} must be off {purpose}. Run `hafen vm stop {vm}`, and wait for it"));
         }
+        definition.chain.must_not_hold("")?;
         if !definition.disk_log.jobs.is_empty() {
             return refuse(format!(
                 "a disk of {vm} may be outdated. Choose the right file with `hafen vm resolve`"

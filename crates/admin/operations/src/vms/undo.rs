@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
+use hafen_api::Edit;
 use hafen_cib::Cib;
-use hafen_vm_config::DEFINITION;
+use hafen_vm_config::{DEFINITION, chain_guard};
 use hafen_vm_definition::{Disk, PathRole, Requirement, VmDefinition};
 
 use super::{PreparedChange, all_stored, refuse};
@@ -49,6 +50,11 @@ fn redefined(before: &Cib, after: &Cib) -> Vec<Redefined> {
     all
 }
 
+/// Refuses a change that the coordinator would refuse for an old chain of layers, before the user is asked to confirm it.
+pub(crate) fn refuse_old_chains(before: &Cib, after: &Cib) -> Result<(), Failure> {
+    chain_guard::check(before, after).or_else(|old| refuse(format!("{old}. {}", old.hint())))
+}
+
 /// Returns a warning for each VM that keeps a definition, but with other disks. No host is asked.
 pub(crate) fn disk_warnings(before: &Cib, after: &Cib) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -83,7 +89,7 @@ impl Redefined {
 }
 
 impl PreparedChange {
-    fn must_keep_written_disks(&self, vm: &Redefined) -> Result<(), Failure> {
+    fn must_keep_written_disks(&self, vm: &Redefined, change: &str) -> Result<(), Failure> {
         let id = &vm.id;
         if let Some(why) = self.hosts.silent.first().filter(|_| !vm.lost.is_empty()) {
             return Err(Failure::Silent(format!("every host must report the disks of {id}, but {why}")));
@@ -91,8 +97,8 @@ impl PreparedChange {
         let running = self.hosts.running(&vm.new.name)?;
         match running.and_then(|(_, found)| vm.lost_in_use(found.live.as_ref())) {
             Some(path) => refuse(format!(
-                "{id} runs with {path}, and after that undo a failover would start it without. \
-                 Use `hafen vm disk remove`, or stop {id} for the undo"
+                "{id} runs with {path}, and after that {change} a failover would start it without. \
+                 Use `hafen vm disk remove`, or stop {id} for the {change}"
             )),
             None => Ok(()),
         }
@@ -141,9 +147,28 @@ impl Cluster {
         lines
     }
 
+    /// Refuses to load a configuration that replaces a disk that a VM runs with by another one.
+    pub(crate) fn check_loaded_disks(&mut self, edits: &[Edit]) -> Result<(), Failure> {
+        if !edits.iter().any(|edit| matches!(edit, Edit::ReplaceAll { .. })) || self.running().is_err() {
+            return Ok(());
+        }
+        // The daemon reports why a configuration cannot be read or loaded.
+        let Ok(before) = self.cib(false) else { return Ok(()) };
+        let Ok(after) = hafen_api::edited(&before, edits) else { return Ok(()) };
+        refuse_old_chains(&before, &after)?;
+        let mut swapped = redefined(&before, &after);
+        swapped.retain(|vm| !vm.lost.is_empty() && !vm.gained.is_empty());
+        if swapped.is_empty() {
+            return Ok(());
+        }
+        let survey = self.prepare()?;
+        swapped.iter().try_for_each(|vm| survey.must_keep_written_disks(vm, "load"))
+    }
+
     /// Refuses an undo after which a VM lacks a disk that it runs with, or has one that is gone or belongs to another VM. A deleted
     /// VM may come back without its files, which its owner may be about to restore.
     pub(crate) fn check_undone_disks(&mut self, before: &Cib, after: &Cib) -> Result<(), Failure> {
+        refuse_old_chains(before, after)?;
         let (kept, returned): (Vec<_>, Vec<_>) =
             redefined(before, after).into_iter().partition(|vm| vm.old.is_some());
         returned.iter().try_for_each(|vm| vm.must_not_clash(after))?;
@@ -152,7 +177,7 @@ impl Cluster {
         }
         let mut survey = self.prepare()?;
         for vm in &kept {
-            survey.must_keep_written_disks(vm)?;
+            survey.must_keep_written_disks(vm, "undo")?;
             survey.must_have_gained_disks(vm, after)?;
         }
         Ok(())

@@ -135,7 +135,8 @@ pub fn resource<'c>(cib: &'c Cib, kind: &PoolKind) -> Option<Resource<'c>> {
 /// The VMs with a disk in a folder.
 pub fn users(cib: &Cib, folder: &str) -> Vec<String> {
     let has_disk = |guest: VmDefinition| {
-        guest.all_disks().iter().any(|disk| Path::new(&disk.source).starts_with(folder))
+        let disks = guest.all_disks().into_iter().map(|disk| disk.source);
+        disks.chain(guest.spare_files()).any(|path| Path::new(&path).starts_with(folder))
     };
     let all = virtual_machines(cib).into_iter().map(|vm| vm.id);
     all.filter(|vm| VmDefinition::stored(cib, vm).and_then(Result::ok).is_some_and(has_disk)).collect()

@@ -95,7 +95,9 @@ impl OwnedFiles {
         let text = label.child("imagelabel")?.text();
         let (uid, gid) = text.split_once(':')?;
         let running = Definition::of_running(xml).ok()?;
-        let disks = running.disks.into_iter().filter(Disk::is_exclusive).map(|disk| disk.source);
+        let layers: Vec<String> = running.backing_files().cloned().collect();
+        let disks =
+            running.disks.into_iter().filter(Disk::is_exclusive).map(|disk| disk.source).chain(layers);
         Some(Self {
             sources: disks.chain(running.nvram).collect(),
             owner: uid.parse().ok().zip(gid.parse().ok())?,

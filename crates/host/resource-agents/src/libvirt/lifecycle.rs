@@ -60,13 +60,9 @@ pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
         vm.destroy(&mut status)?;
         let (mut client, _) = status.libvirt.map_err(AgentError::generic)?;
         if let Ok(defined) = VmDefinition::of_running(&definition.xml) {
-            shared_disks::refuse_disks_in_use(&defined.disks, vm.deadline)?;
-            cluster::refuse_stale_disks(
-                &vm.parameters.resource,
-                &defined.disks,
-                &defined.disk_log,
-                is_stored,
-            )?;
+            let layers = [defined.disks.clone(), defined.snapshot_layers()].concat();
+            shared_disks::refuse_disks_in_use(&layers, vm.deadline)?;
+            cluster::refuse_stale_disks(&vm.parameters.resource, &defined, is_stored)?;
         }
         // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
         let xml = definition.xml;
@@ -267,7 +263,14 @@ fn after_io_error(vm: &VmContext, status: &mut VmStatus, is_probe: bool) -> Agen
         if has_other && !verdicts::awaits_storage(&vm.parameters.resource, vm.soon().at_most(PROBE_WAIT)) {
             return Ok(AgentError::generic("it is paused by an I/O error: check its storage"));
         }
-        if !is_probe && let Err(error) = client.until(vm.soon()).resume(domain) {
+        // During a pivot, the guest must not write before the cluster has stored its new chain.
+        let lock =
+            hafen_hypervisor::device_lock::lock(&vm.parameters.resource, Deadline::after(Duration::ZERO));
+        let is_pivoting = matches!(lock, Ok(None)) || client.until(vm.soon()).pivot_mark(domain)?.is_some();
+        if !is_probe
+            && !is_pivoting
+            && let Err(error) = client.until(vm.soon()).resume(domain)
+        {
             eprintln!("WARNING: cannot resume {}: {error}", domain.name);
         }
         if has_other {

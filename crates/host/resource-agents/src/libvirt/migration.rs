@@ -24,7 +24,7 @@ use hafen_vm_definition::{Disk, Requirement};
 use super::daemon;
 use super::parameters::Parameters;
 use super::preparation::{Departure, after_leaving, before_migration};
-use super::settle::settle_disks;
+use super::settle::{cancel_chain_job, settle_disks};
 use super::transfer::{self, TransferEnd};
 use super::vm::{VmContext, VmStatus};
 use crate::cluster;
@@ -115,6 +115,9 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     }
     if running.as_ref().is_some_and(|running| running.needs.contains(&Requirement::CpuVendor)) {
         cluster::refuse_other_vendor(target)?;
+    }
+    if let Some(running) = &running {
+        cancel_chain_job(vm, client, domain, &running.disks);
     }
     if parameters.driver == LibvirtDriver::Qemu && cluster::is_draining() {
         cancel_hindrances(vm, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;

@@ -28,6 +28,10 @@ pub(super) fn before_start(vm: &VmContext, xml: &str) -> Result<String, AgentErr
     let xml = keeping_tpm_state(xml).unwrap_or_else(|| xml.to_owned());
     // libvirt may accept a file that Hafen cannot read.
     let Ok(defined) = VmDefinition::of_running(&xml) else { return Ok(xml) };
+    let (xml, defined) = match defined.without_chain() {
+        Ok(plain) if plain != defined => (plain.text.clone(), plain),
+        _ => (xml, defined),
+    };
     let (xml, defined) = match crate::cloud_init::prepare_start(&vm.parameters.resource, &defined)? {
         Some(started) => (started.text.clone(), started),
         None => (xml, defined),

@@ -1,13 +1,27 @@
-//! Prepares a domain's disks for a stop.
+//! Prepares a domain's disks for a stop or a migration.
 
 use std::time::Duration;
 
+use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::disks::recorded_domain;
+use hafen_vm_definition::Disk;
 
 use super::vm::VmContext;
 
 /// How long a stop waits for the cluster to store a change of the disks.
 const RECORD_WAIT: Duration = Duration::from_secs(3);
+
+/// Cancels the block jobs of a snapshot's deletion or a disk's move, which would hold up a drain. The definition's chain has all
+/// writes without them, and their task goes on after the migration.
+pub(super) fn cancel_chain_job(vm: &VmContext, client: &mut Client, domain: &Domain, disks: &[Disk]) {
+    if crate::chain::stored(&vm.parameters.resource).is_some_and(|stored| stored.chain.job.is_some()) {
+        for disk in disks.iter().filter(|disk| disk.is_exclusive()) {
+            // libvirt refuses this for a disk that has no job.
+            let _ = client.until(vm.soon()).abort_block_job(domain, &disk.target);
+        }
+        settle_disks(vm);
+    }
+}
 
 /// Cancels a domain's block jobs before a stop, and waits until the cluster has stored its disks. The next start is refused otherwise.
 pub(super) fn settle_disks(vm: &VmContext) {

@@ -10,7 +10,7 @@ use hafen_hypervisor::qemu::instance::{Instance, InstanceStatus, StateFile, has_
 use hafen_hypervisor::qmp::{Qmp, QmpError};
 use hafen_sys::{Deadline, ProcessIdentity};
 use hafen_vm_config::PauseReason;
-use hafen_vm_definition::{Disk, DiskLog};
+use hafen_vm_definition::{Disk, VmDefinition};
 use serde_json::Value;
 
 use super::command::StartMode;
@@ -169,7 +169,9 @@ pub(crate) fn start(parameters: &Parameters, operation: &OperationMeta) -> Resul
     };
     let disks: Vec<_> = parameters.disks.iter().map(disk).collect();
     shared_disks::refuse_disks_in_use(&disks, deadline)?;
-    cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
+    let mut plain = VmDefinition::default();
+    plain.disks.clone_from(&disks);
+    cluster::refuse_stale_disks(&parameters.name, &plain, false)?;
     // The VM is about to run here, so the receiver must not report to an earlier sender that it never did.
     instance.remove_note(StateFile::Arrival)?;
     let accel = accel::choose(parameters)?;

@@ -60,7 +60,7 @@ pub(super) fn start(vm: &VmContext<'_>, config: &Config, stored: Option<String>)
             defined.as_ref().map_or(Ok(()), |defined| {
                 shared_disks::refuse_disks_in_use(&defined.disks, vm.xl.deadline)?;
                 crate::vlans::make_here(defined)?;
-                cluster::refuse_stale_disks(&vm.parameters.resource, &defined.disks, &defined.disk_log, false)
+                cluster::refuse_stale_disks(&vm.parameters.resource, defined, false)
             })?;
             let prepared =
                 defined.map(|defined| cloud_init::prepare_start(&vm.parameters.resource, &defined));

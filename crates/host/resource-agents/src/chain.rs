@@ -1,0 +1,77 @@
+//! Starts a VM from its current chain of layers.
+//!
+//! A task drops a layer after it has seen that the guest no longer writes it. If the VM started in between from the earlier chain,
+//! that commit would lose its writes. So a start during a job first records itself in the definition, which makes the late commit
+//! fail. If the commit came first, the start uses the new chain, although its order has the old one.
+
+use std::sync::OnceLock;
+use std::thread;
+use std::time::Duration;
+
+use hafen_hypervisor::outcome::AgentError;
+use hafen_sys::Deadline;
+use hafen_vm_config::DEFINITION;
+use hafen_vm_definition::VmDefinition;
+
+use crate::cluster;
+
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a start waits for the daemon to record it, and for a job on another host to release the volumes.
+const JOB_WAIT: Duration = Duration::from_secs(20);
+
+/// The definition that this process starts the VM from.
+static CHOSEN: OnceLock<VmDefinition> = OnceLock::new();
+
+/// Returns the definition that the cluster has sent with a start, or its successor.
+pub(crate) fn ordered() -> Option<Result<VmDefinition, String>> {
+    let sent = || std::env::var(format!("{}CRM_meta_{DEFINITION}", crate::PARAMETER)).ok();
+    CHOSEN.get().cloned().map(Ok).or_else(|| Some(VmDefinition::unpack(&sent()?)))
+}
+
+pub(crate) fn stored(resource: &str) -> Option<VmDefinition> {
+    VmDefinition::stored(&cluster::configuration()?, resource)?.ok()
+}
+
+/// Runs a step of a start. During a job it is repeated for a while, because the job's task must first notice the start.
+pub(crate) fn retry_during_job<T>(
+    deadline: Deadline,
+    step: impl Fn() -> Result<T, AgentError>,
+) -> Result<T, AgentError> {
+    let has_job = ordered().and_then(Result::ok).is_some_and(|vm| vm.chain.job.is_some());
+    let deadline = deadline.at_most(JOB_WAIT.min(deadline.left() / 3));
+    loop {
+        match step() {
+            Err(_) if has_job && !deadline.has_passed() => thread::sleep(RETRY_INTERVAL),
+            outcome => return outcome,
+        }
+    }
+}
+
+/// Chooses the definition for a start, and records the start if the VM has a job. [`ordered`] then returns that definition.
+pub(crate) fn begin_start(resource: &str, deadline: Deadline) -> Result<(), AgentError> {
+    let Some(Ok(sent)) = ordered() else { return Ok(()) };
+    let later = stored(resource).filter(|now| now.chain.generation > sent.chain.generation);
+    let mut chosen = later.unwrap_or(sent);
+    if chosen.chain.job.is_some() {
+        let deadline = deadline.at_most(JOB_WAIT.min(deadline.left() / 3));
+        chosen = loop {
+            match note_start(resource) {
+                Ok(noted) => break noted,
+                Err(_) if !deadline.has_passed() => thread::sleep(RETRY_INTERVAL),
+                Err(why) => {
+                    let what = "a task is changing its disks, and the start cannot be recorded";
+                    return Err(AgentError::generic(format!("{what}: {why}")));
+                }
+            }
+        };
+    }
+    CHOSEN.get_or_init(|| chosen);
+    Ok(())
+}
+
+fn note_start(resource: &str) -> Result<VmDefinition, String> {
+    let daemon = cluster::daemon().ok_or("this host's daemon does not answer")?;
+    let noted =
+        daemon.by(format!("start of {resource}")).edit_chain(resource, VmDefinition::with_start_noted);
+    noted.map_err(|failure| failure.to_string())
+}
