@@ -85,16 +85,18 @@ build_demo_initrd() {
     pack demo-initrd
 }
 
+# Only tests use it, so the demo needs no compiler.
 build_writer() {
     cc -m32 -march=i586 -Os -Wall -ffreestanding -fno-pie -fno-stack-protector -fcf-protection=none -nostdlib -static \
-        -Wl,-n,-Ttext=0x100000,--build-id=none,--no-warn-rwx-segments -o "$work/writer" "$here/writer.c" ||
-        fail "cannot compile writer.c: install gcc"
+        -Wl,-n,-Ttext=0x100000,--build-id=none,--no-warn-rwx-segments -o "$work/writer" "$here/writer.c"
+    mv "$work/writer" "$out/writer"
 }
 
 [ $# -eq 1 ] || { echo "usage: guest/build.sh OUTDIR" >&2; exit 2; }
 out=$1
 busybox=$(command -v busybox) || fail "busybox is missing: run guest/install-qemu.sh"
-stamp=$(cat "$here/build.sh" "$here/init" "$here/writer.c" "$here"/demo/* "$busybox" | sha256sum | cut -d' ' -f1)
+compiler=$(command -v cc) || true
+stamp=$(cat "$here/build.sh" "$here/init" "$here/writer.c" "$here"/demo/* "$busybox" ${compiler:+"$compiler"} | sha256sum | cut -d' ' -f1)
 if [ -s "$out/kernel" ] && [ -s "$out/initrd" ] && [ -s "$out/demo-initrd" ] && [ "$(cat "$out/stamp" 2>/dev/null)" = "$stamp" ]; then
     exit 0
 fi
@@ -106,13 +108,13 @@ chmod 755 "$work"
 fetch_kernel
 build_initrd
 build_demo_initrd
-build_writer
+[ -z "$compiler" ] || build_writer
 kernel=$(find "$work/package" -path '*/boot/vmlinuz-*' | head -n 1)
 [ -n "$kernel" ] || fail "the package $package holds no boot/vmlinuz-*"
 # The stamp goes last: a build that was cut off is built again.
 rm -f "$out/stamp"
 cp "$kernel" "$out/kernel.new" && mv "$out/kernel.new" "$out/kernel"
-for name in initrd demo-initrd writer; do
+for name in initrd demo-initrd; do
     cp "$work/$name" "$out/$name.new" && mv "$out/$name.new" "$out/$name"
 done
 echo "$stamp" >"$out/stamp"

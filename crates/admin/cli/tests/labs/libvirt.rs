@@ -1,9 +1,13 @@
 //! Tests `ocf:hafen:libvirt` with Debian's libvirt and QEMU. A scenario returns `None` if it is skipped.
 
 mod adopt;
+mod backup_faults;
+mod backup_figures;
 mod broken;
+mod chains;
 mod channel;
 mod cloud_init;
+mod cuts;
 mod debian;
 mod devices;
 mod disks;
@@ -21,8 +25,11 @@ mod lifecycle;
 mod mistakes;
 mod power;
 mod recovery;
+mod restores;
+mod snapshots;
 mod storage;
 mod templates;
+mod writer;
 
 use hafen_sys::Signal;
 

@@ -43,7 +43,7 @@ fn longest_gap(fixture: &Fixture, work: impl FnOnce()) -> f64 {
     watcher.join().expect("a gap")
 }
 
-fn median(what: &str, mut values: Vec<f64>) -> f64 {
+pub(super) fn median(what: &str, mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     let median = values[values.len() / 2];
     println!("{what}: median {median:.3} s, {:.3} to {:.3}", values[0], values[values.len() - 1]);
