@@ -1,16 +1,19 @@
 //! Calls to a host's service. The host's daemon starts a helper process for a session when its first call arrives. When the
 //! session ends, the helper removes the files that it created, unless it was asked to keep them.
 
+mod backup;
 mod calls;
 mod devices;
 mod disks;
 mod foreign;
 mod identify;
 mod import;
+mod layers;
 mod new_disks;
 mod new_file;
 pub mod released;
 mod session;
+mod test_restore;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,15 +21,18 @@ use std::time::Duration;
 use hafen_vm_definition::{Hypervisor, IdentitySeed, VmDefinition};
 use serde::{Deserialize, Serialize};
 
+pub use backup::*;
 pub use calls::*;
 pub use devices::*;
 pub use disks::{Footprint, Overlay, Part};
 pub use foreign::*;
 pub use identify::identify_elsewhere;
 pub use import::*;
+pub use layers::*;
 pub use new_disks::*;
 pub use new_file::*;
 pub(crate) use session::Session;
+pub use test_restore::*;
 
 /// The reply when the host's CPU is incompatible with a CPU model, as opposed to a check that failed.
 pub const INCOMPATIBLE_CPU: &str = "lacks features of the VM's CPU model";

@@ -11,6 +11,7 @@ mod grains;
 mod header;
 mod nbd;
 mod qemu;
+mod restored;
 mod stream;
 mod target;
 #[cfg(test)]
@@ -29,6 +30,7 @@ use hafen_operations::images::ReleaseImage;
 use hafen_storage::volumes::{change_locks, named};
 
 use self::disk::Disk;
+pub(crate) use self::restored::restore;
 pub(crate) use self::target::Made;
 use self::window::Source;
 pub(crate) use self::write::write;

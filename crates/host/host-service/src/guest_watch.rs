@@ -75,6 +75,7 @@ pub(crate) fn round(
 ) -> Result<GuestReport, String> {
     // The name shows the cost of the watch in `top`.
     let _ = rustix::thread::set_name(c"guest helper");
+    crate::backup::sweep();
     let watcher = &mut state.guests;
     let has = |is_kvm: bool| vms.values().any(|(hypervisor, _)| (*hypervisor == Hypervisor::Kvm) == is_kvm);
     let around = Surroundings {

@@ -5,6 +5,8 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod alerts;
+mod backup;
+mod backup_targets;
 mod changes;
 mod console;
 mod details;
@@ -16,6 +18,7 @@ mod guest_watch;
 mod hardware;
 mod host_requests;
 mod import;
+mod layers;
 mod lease_disk;
 mod libvirt;
 mod listing;
@@ -29,6 +32,7 @@ mod new_disks;
 mod offers;
 mod platform;
 mod sandbox;
+mod test_restore;
 mod vm_requests;
 mod volume_users;
 mod volumes;
@@ -76,6 +80,15 @@ pub fn serve() -> io::Result<()> {
     }
     if let Ok(token) = std::env::var(import::conversion::WORKER_VARIABLE) {
         return import::conversion::work(&token).map_err(io::Error::other);
+    }
+    if let Some(result) = backup::serve_job() {
+        return result;
+    }
+    if let Ok(order) = std::env::var(layers::offline::WORKER_VARIABLE) {
+        return layers::offline::work(&order);
+    }
+    if let Ok(domain) = std::env::var(hafen_hypervisor::libvirt::freeze::GUARD_VARIABLE) {
+        return hafen_hypervisor::libvirt::freeze::run_guard(&domain);
     }
     let mut input = BufReader::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);

@@ -22,6 +22,7 @@ pub(crate) struct SessionState {
     pub(crate) idle_timer: Option<std::sync::mpsc::Sender<()>>,
     /// The console that the session carries after the current reply.
     pub(crate) console: Option<File>,
+    pub(crate) test_vm: Option<crate::test_restore::TestVm>,
 }
 
 pub(crate) type Methods = hafen_rpc::Methods<SessionState, String>;
@@ -52,6 +53,7 @@ pub(crate) fn all() -> Methods {
     methods.add(crate::migrations::read);
     methods.add(crate::migrations::abort);
     methods.add(crate::alerts::test);
+    methods.add(|call: hafen_operations::backups::InspectTargets| Ok(crate::backup_targets::inspect(call)));
     vm_requests::add_to(&mut methods);
     host_requests::add_to(&mut methods);
     crate::maintenance::add_to(&mut methods);
@@ -71,8 +73,11 @@ pub(crate) fn all() -> Methods {
     crate::watchdog::add_to(&mut methods);
     crate::lease_disk::add_to(&mut methods);
     crate::import::add_to(&mut methods);
+    crate::test_restore::add_to(&mut methods);
+    crate::layers::add_to(&mut methods);
     crate::new_disks::add_to(&mut methods);
     crate::foreign::add_to(&mut methods);
+    crate::backup::add_to(&mut methods);
     methods.add(|_: ListTokenUses| {
         local_token_uses(&mut host_requests::daemon()?).map_err(|why| why.to_string())
     });

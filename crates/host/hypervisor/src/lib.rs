@@ -1,6 +1,7 @@
 //! Shell: the drivers for libvirt, Xen and QEMU, which the VM agents and the host service share.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+pub mod backup;
 pub mod cloud_init;
 pub mod device_lock;
 pub mod files;

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use hafen_vm_definition::DiskFormat;
+use hafen_vm_definition::{DiskFormat, Layer};
 use serde::{Deserialize, Serialize};
 
-use super::{Checksum, ForeignImage, Url};
+use super::{Checksum, ForeignImage, RestoreSource, Url};
 
 /// Limit of the size of [`Content::Exact`].
 pub const EXACT_BYTES_MAXIMUM: u64 = 64 << 20;
@@ -40,6 +40,11 @@ pub enum Content {
     #[default]
     Plain,
     EmptyQcow2,
+    /// An empty qcow2 image of exactly this size, as a layer of one of the cluster's disks.
+    Layer {
+        bytes: u64,
+        backing: Option<Layer>,
+    },
     /// The disk in a foreign image, in this format.
     Converted {
         source: ForeignImage,
@@ -49,6 +54,11 @@ pub enum Content {
     Exact {
         source: ForeignImage,
         bytes: u64,
+    },
+    /// A disk or a firmware state out of a backup, in this format. Each piece is compared with its hash.
+    Restored {
+        source: RestoreSource,
+        format: DiskFormat,
     },
     /// An image for the catalogue: unpacked and checked, but in its own format.
     Image {
@@ -125,11 +135,12 @@ impl NewFile {
                 Some(state) => format!("Make {path} of {size} for {state}."),
                 _ => format!("Make the disk {path} of {size}."),
             },
-            (Content::EmptyQcow2, _) => format!("Make the disk {path} of {size} (qcow2)."),
+            (Content::EmptyQcow2 | Content::Layer { .. }, _) => format!("Make the disk {path} of {size} (qcow2)."),
             (Content::Converted { source, format }, _) if self.mib > 0 => {
                 format!("Copy {source} to {path} ({format}, {size}).")
             }
             (Content::Converted { source, format }, _) => format!("Copy {source} to {path} ({format})."),
+            (Content::Restored { source, .. }, _) => format!("Restore {} to {path}.", source.item),
             (Content::Exact { source, .. }, _) => format!("Copy {source} to {path}."),
             (Content::Image { origin: url @ Origin::Url { .. }, .. }, _) => {
                 format!("Download {url} to {path}.")

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hafen_operations::hypervisor::{COPY_TIMEOUT, ImageFault};
 use hafen_sys::{CommandHooks, Finished};
-use hafen_vm_definition::DiskFormat;
+use hafen_vm_definition::{DiskFormat, Layer};
 use rustix::net::sockopt::set_socket_send_buffer_size_force;
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ const PADDING_BYTES: u64 = 1 << 47;
 /// The exit status of `qemu-img check` for an image that only wastes space.
 const ONLY_LEAKS: i32 = 3;
 /// A [`Target`] reads as zeros wherever nothing was written, also in a volume that had other data.
-const CONVERT: [&str; 4] = ["convert", "-n", "--target-is-zero", "--target-image-opts"];
+pub(super) const CONVERT: [&str; 4] = ["convert", "-n", "--target-is-zero", "--target-image-opts"];
 
 /// Serves a piece.
 struct Reading<'a> {
@@ -102,7 +102,7 @@ impl Export for Reading<'_> {
 }
 
 /// Passes one end of a new connection to a command. Returns the other end, and the descriptor's number in the command.
-fn connect(command: &mut Command) -> io::Result<(UnixStream, String)> {
+pub(super) fn connect(command: &mut Command) -> io::Result<(UnixStream, String)> {
     let (own, theirs) = UnixStream::pair()?;
     // Only root may exceed the system's limit. A smaller buffer is only slower.
     let _ = [&own, &theirs].map(|end| set_socket_send_buffer_size_force(end, SOCKET_BUFFER_BYTES));
@@ -134,7 +134,7 @@ fn run(
     })
 }
 
-fn qemu_img(arguments: &[&str]) -> Command {
+pub(super) fn qemu_img(arguments: &[&str]) -> Command {
     let mut command = sandbox::command("qemu-img");
     command.args(arguments);
     command
@@ -203,10 +203,19 @@ pub(super) fn convert(
 
 /// Returns the file of an empty qcow2 image of this size.
 pub(super) fn empty_qcow2(bytes: u64, transfer: &Transfer) -> Outcome<Vec<u8>> {
+    qcow2_above(None, bytes, transfer)
+}
+
+/// Like [`empty_qcow2`], with a header that names `backing`. That image is not opened.
+pub(super) fn qcow2_above(backing: Option<&Layer>, bytes: u64, transfer: &Transfer) -> Outcome<Vec<u8>> {
     let mut file = hafen_sys::memory_file(&[])?;
     let passed = file.try_clone()?;
     let path = format!("/proc/self/fd/{}", passed.as_raw_fd());
-    let mut command = qemu_img(&["create", "-q", "-f", "qcow2", &path, &bytes.to_string()]);
+    let mut command = qemu_img(&["create", "-q", "-f", "qcow2"]);
+    command.args(
+        backing.into_iter().flat_map(|layer| ["-u", "-F", layer.format.as_str(), "-b", layer.path.as_str()]),
+    );
+    command.args([path, bytes.to_string()]);
     command.pass_descriptor(passed.into());
     let finished = Sandbox { timeout: HEADER_TIMEOUT, ..Sandbox::default() }
         .run(command, &|| transfer.is_cancelled())?;

@@ -11,7 +11,7 @@ use hafen_operations::images::{ImageKind, StoredImage};
 use hafen_storage::volumes::named;
 use hafen_sys::Deadline;
 use hafen_vm_config::format_mib;
-use hafen_vm_definition::DiskFormat;
+use hafen_vm_definition::{DiskFormat, Layer};
 
 use super::disk::{DISK_BYTES_MAXIMUM, Disk, copy_data};
 use super::nbd::Export;
@@ -20,6 +20,7 @@ use super::target::{Made, Target};
 use super::upload::Upload;
 use super::window::{Source, Window};
 use super::{Error, Outcome, download, header, joined, qemu, vmdk};
+use crate::backup::restore::StoredItem;
 use crate::files::Transfer;
 
 /// Writes and syncs a file that has a content other than [`Content::Plain`].
@@ -28,12 +29,18 @@ pub(crate) fn write(wanted: &NewFile, transfer: &Transfer) -> Result<Made, Strin
         Content::Plain | Content::EmptyQcow2 => {
             (String::new(), write_disk(None, DiskFormat::Qcow2, wanted, transfer))
         }
+        Content::Layer { bytes, backing } => {
+            (String::new(), write_layer(*bytes, backing.as_ref(), wanted, transfer))
+        }
         Content::Converted { source, format } => {
             let copy = |disk: &Disk| write_disk(Some(disk), *format, wanted, transfer);
             (source.to_string(), with_disk(source, Some(&wanted.path), transfer, copy))
         }
         Content::Exact { source, bytes } => {
             (source.to_string(), write_exact(source, *bytes, wanted, transfer))
+        }
+        Content::Restored { source, format } => {
+            return super::restore(&StoredItem::find(source)?, *format, wanted, transfer);
         }
         Content::Image { origin, checksum } => {
             (origin.to_string(), write_image(origin, checksum.as_ref(), wanted, transfer))
@@ -125,6 +132,13 @@ fn write_disk(
         disk.copy(needed, format, &mut target, transfer)?;
     }
     target.finish(&wanted.path, is_raw.then_some(bytes))
+}
+
+fn write_layer(bytes: u64, backing: Option<&Layer>, wanted: &NewFile, transfer: &Transfer) -> Outcome<Made> {
+    let image = qemu::qcow2_above(backing, bytes, transfer)?;
+    let mut target = Target::create(wanted, Some(qcow2_bytes(bytes)), transfer)?;
+    target.write(&image, 0)?;
+    target.finish(&wanted.path, None)
 }
 
 /// Returns up to `bytes` from the start of the disk in an image.

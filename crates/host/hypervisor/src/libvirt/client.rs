@@ -1,9 +1,12 @@
 //! A client for the libvirt RPC calls that the agent needs.
 
+mod backup;
+pub mod blocks;
 mod devices;
 pub(crate) mod guest;
 pub mod liveness;
 pub mod statistics;
+mod test_restore;
 
 use std::path::Path;
 use std::time::Duration;

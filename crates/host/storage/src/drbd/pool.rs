@@ -269,6 +269,17 @@ impl Volume {
             .map_err(HostError::system("create", &path))
     }
 
+    /// Returns the device below the volume on this host, and the size of the data at its start. Reading it keeps no host from
+    /// becoming primary. Fails unless this copy is current.
+    pub fn current_copy(&self) -> Result<(String, u64), HostError> {
+        let now = state(&self.resource())?;
+        if now.disk != "UpToDate" || now.is_split {
+            let what = format!("this host has no current copy of {}", self.resource());
+            return Err(HostError::state(what, "See `hafen status`"));
+        }
+        Ok((format!("/dev/{}", self.pool()?.backing(self)), now.size_kib << 10))
+    }
+
     /// Demotes this host to secondary. Fails while the volume is open.
     pub fn release(&self) -> Result<(), HostError> {
         let name = self.resource();

@@ -1,0 +1,181 @@
+//! Makes, lists, checks and removes backups in a restic repository.
+//!
+//! A job is two detached processes. The worker reads the disks and runs restic, so it can hang on either. The supervisor touches
+//! neither: it kills the worker when the job must end, and then releases the VM. If it is killed too, [`sweep`] starts another.
+
+mod catalog;
+mod mount;
+mod nbd;
+mod pieces;
+mod restic;
+pub(crate) mod restore;
+mod running;
+mod stopped;
+mod store;
+mod supervisor;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use hafen_hypervisor::backup::{Record, STOP, SUBJECT, Subject};
+use hafen_operations::hypervisor::{
+    BackupError, BackupErrorKind, BackupJob, BackupProgress, CancelBackupJob, ListBackups, ListedBackup,
+    OpenRepository, ReadManifest, Repository, RunBackupJob,
+};
+use hafen_sys::CommandHooks;
+use hafen_vm_definition::VmDefinition;
+use serde::{Deserialize, Serialize};
+
+use self::restic::Restic;
+use crate::methods::Methods;
+
+/// These make `hafen hypervisor` a process of the job with this token.
+const SUPERVISOR_VARIABLE: &str = "HAFEN_BACKUP_SUPERVISOR";
+const WORKER_VARIABLE: &str = "HAFEN_BACKUP_WORKER";
+/// Has restic's cache, the folders of running jobs, and the hashes of each VM's last backup.
+const CACHE_DIR: &str = "/var/cache/hafen-backup";
+/// Has a folder for each job, in which QEMU keeps the blocks that the guest overwrites.
+const SCRATCH_DIR: &str = "/var/lib/libvirt/qemu/hafen-backup";
+/// How long a call waits for the job to end.
+const REPLY_WAIT: Duration = Duration::from_millis(700);
+/// How long a result is held back while the VM is not released.
+const RELEASE_WAIT: Duration = Duration::from_secs(15);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(25);
+/// The record of a job is kept for this long after its end.
+const RECORD_LIFETIME: Duration = Duration::from_secs(3600);
+
+/// Holds the [`Order`] with its secrets, until the job has ended and left nothing behind.
+const ORDER: &str = "order.json";
+/// Is written at each call for the job.
+const POLLED: &str = "polled";
+const PROGRESS: &str = "progress.json";
+/// Holds a [`JobResult`].
+const RESULT: &str = "result.json";
+
+type Outcome<T> = Result<T, BackupError>;
+type JobResult = Outcome<Option<ListedBackup>>;
+
+#[derive(Serialize, Deserialize)]
+struct Order {
+    repository: Repository,
+    job: BackupJob,
+}
+
+pub(crate) fn add_to(methods: &mut Methods) {
+    methods.add(|OpenRepository { repository, creates }| Ok(query(&repository).open(creates)));
+    methods.add(|ListBackups { repository, name }| Ok(catalog::list(&query(&repository), name.as_deref())));
+    methods.add(|ReadManifest { repository, backup }| Ok(catalog::manifest(&query(&repository), &backup)));
+    methods
+        .add(|call: RunBackupJob| run(call).map_err(|error| format!("cannot run the backup job: {error}")));
+    methods.add(|CancelBackupJob { token }| {
+        cancel(&token).map_err(|error| format!("cannot end the backup job: {error}"))
+    });
+}
+
+/// Does the work of a job's process, if this is one.
+pub(crate) fn serve_job() -> Option<io::Result<()>> {
+    let record = |variable: &str| std::env::var(variable).ok().map(|token| Record::of(&token));
+    let worker = record(WORKER_VARIABLE).map(|record| worker::run(&record?));
+    worker.or_else(|| record(SUPERVISOR_VARIABLE).map(|record| supervisor::run(&record?)))
+}
+
+fn query(repository: &Repository) -> Restic<'_> {
+    Restic::new(repository, CACHE_DIR.as_ref(), QUERY_TIMEOUT)
+}
+
+fn interrupted(why: impl Into<String>) -> BackupError {
+    BackupError::new(BackupErrorKind::Interrupted, why)
+}
+
+fn unsupported(why: impl Into<String>) -> BackupError {
+    BackupError::new(BackupErrorKind::Unsupported, why)
+}
+
+fn age(path: &Path) -> Option<Duration> {
+    path.metadata().ok()?.modified().ok()?.elapsed().ok()
+}
+
+fn work_folder(record: &Record) -> PathBuf {
+    Path::new(CACHE_DIR).join("jobs").join(record.token())
+}
+
+fn scratch_folder(record: &Record) -> PathBuf {
+    Path::new(SCRATCH_DIR).join(record.token())
+}
+
+fn job_process(variable: &str, record: &Record) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("hafen").arg("hypervisor").env(variable, record.token()).current_dir("/");
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command
+}
+
+/// Starts a supervisor. It gets the lock as its standard input, so the lock is never free in between.
+fn launch(record: &Record, lock: File) -> io::Result<()> {
+    let mut child = job_process(SUPERVISOR_VARIABLE, record).stdin(lock).new_session().spawn()?;
+    thread::spawn(move || child.wait());
+    Ok(())
+}
+
+/// Starts a supervisor for each job that has lost its own, and removes old records. It never waits.
+pub(crate) fn sweep() {
+    for record in Record::all() {
+        if record.has(ORDER) {
+            if let Ok(Some(lock)) = record.lock(Duration::ZERO) {
+                let _ = launch(&record, lock);
+            }
+        } else if age(&record.0).is_some_and(|age| age > RECORD_LIFETIME) {
+            let _ = fs::remove_dir_all(&record.0);
+        }
+    }
+}
+
+fn begin(record: &Record, order: &Order) -> io::Result<()> {
+    record.save(ORDER, order)?;
+    if let BackupJob::Create(backup) = &order.job
+        && let Some(Ok(vm)) = backup.definition.as_deref().map(VmDefinition::parse)
+    {
+        record.save(
+            SUBJECT,
+            &Subject { resource: backup.name.clone(), domain: vm.name, is_running: backup.is_running },
+        )?;
+    }
+    Ok(())
+}
+
+fn run(RunBackupJob { token, repository, job }: RunBackupJob) -> io::Result<BackupProgress> {
+    let record = Record::of(&token)?;
+    fs::write(record.0.join(POLLED), "polled")?;
+    sweep();
+    if let Some(lock) = record.lock(Duration::ZERO)?.filter(|_| !record.has(ORDER) && !record.has(RESULT)) {
+        if let Some(error) = record.load(STOP) {
+            return Ok(BackupProgress::Failed(error));
+        }
+        begin(&record, &Order { repository, job })?;
+        launch(&record, lock)?;
+    }
+    let has_ended = record.lock(REPLY_WAIT)?.is_some() && !record.has(ORDER);
+    let is_final = has_ended || age(&record.0.join(RESULT)).is_some_and(|age| age > RELEASE_WAIT);
+    Ok(match record.load::<JobResult>(RESULT).filter(|_| is_final) {
+        Some(Ok(backup)) => BackupProgress::Done(backup),
+        Some(Err(error)) => BackupProgress::Failed(error),
+        None => BackupProgress::Running(record.load(PROGRESS).unwrap_or_default()),
+    })
+}
+
+fn cancel(token: &str) -> io::Result<bool> {
+    let record = Record::of(token)?;
+    record.stop(&BackupError::new(BackupErrorKind::Cancelled, "the job was cancelled"))?;
+    sweep();
+    // With a result, the supervisor only waits for libvirtd, and needs nobody for that.
+    Ok(record.lock(REPLY_WAIT)?.is_some()
+        || age(&record.0.join(RESULT)).is_some_and(|age| age > RELEASE_WAIT))
+}

@@ -1,0 +1,267 @@
+//! The read-only FUSE file system in which restic finds the pieces.
+
+use std::collections::BTreeMap;
+use std::ffi::{CString, OsStr};
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::AsRawFd;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread;
+use std::time::{Duration, UNIX_EPOCH};
+
+use fuser::consts::FOPEN_DIRECT_IO;
+use fuser::{
+    FileAttr, FileType, Filesystem, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen,
+    Request, Session, SessionACL,
+};
+use rustix::io::Errno;
+use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
+
+use super::pieces::{self, Item, PIECE_BYTES, PIECES_PER_FOLDER, ZEROS_FILE};
+use crate::files::Transfer;
+
+/// How long the kernel may keep attributes. They never change.
+const CACHE_TIME: Duration = Duration::from_secs(3600);
+const NOT_FOUND: i32 = Errno::NOENT.raw_os_error();
+const UNREADABLE: i32 = Errno::IO.raw_os_error();
+
+/// A file or folder. The first number is that of an item.
+#[derive(Clone, Copy)]
+enum Node {
+    Root,
+    Zeros,
+    Item(usize),
+    Folder(usize, u64),
+    Piece(usize, u64),
+}
+
+impl Node {
+    fn inode(self) -> u64 {
+        let (kind, item, number) = match self {
+            Self::Root => (1, 0, 0),
+            Self::Zeros => (2, 0, 0),
+            Self::Item(item) => (3, item, 0),
+            Self::Folder(item, folder) => (4, item, folder),
+            Self::Piece(item, piece) => (5, item, piece),
+        };
+        number << 24 | (item as u64) << 8 | kind
+    }
+
+    fn of(inode: u64) -> Self {
+        let (item, number) = ((inode >> 8 & 0xffff) as usize, inode >> 24);
+        match inode & 0xff {
+            2 => Self::Zeros,
+            3 => Self::Item(item),
+            4 => Self::Folder(item, number),
+            5 => Self::Piece(item, number),
+            _ => Self::Root,
+        }
+    }
+}
+
+/// The content of the file system.
+pub(super) struct Tree {
+    pub(super) items: Vec<Item>,
+    /// The first item that could not be read, with the error.
+    pub(super) failure: OnceLock<(String, io::Error)>,
+    transfer: Arc<Transfer>,
+    /// The data of each open file, by its handle.
+    open: Mutex<BTreeMap<u64, Vec<u8>>>,
+}
+
+impl Tree {
+    pub(super) fn new(items: Vec<Item>, transfer: Arc<Transfer>) -> Self {
+        Self { items, failure: OnceLock::new(), transfer, open: Mutex::default() }
+    }
+
+    fn open_files(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<u8>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns a folder's entry at a position, with its name.
+    fn child(&self, parent: Node, position: u64) -> Option<(Node, String)> {
+        match parent {
+            Node::Root => match self.items.get(position as usize) {
+                Some(item) => Some((Node::Item(position as usize), item.name.clone())),
+                None => (position == self.items.len() as u64).then(|| (Node::Zeros, ZEROS_FILE.to_owned())),
+            },
+            Node::Item(item) => (position < self.items[item].pieces().div_ceil(PIECES_PER_FOLDER))
+                .then(|| (Node::Folder(item, position), pieces::folder_name(position))),
+            Node::Folder(item, folder) if position < PIECES_PER_FOLDER => {
+                let piece = folder * PIECES_PER_FOLDER + position;
+                (piece < self.items[item].pieces())
+                    .then(|| (Node::Piece(item, piece), pieces::file_name(piece)))
+            }
+            _ => None,
+        }
+    }
+
+    fn find(&self, parent: Node, name: &str) -> Option<Node> {
+        let position = match parent {
+            Node::Root => {
+                self.items.iter().position(|item| item.name == name).unwrap_or(self.items.len()) as u64
+            }
+            Node::Item(_) => name.parse().ok()?,
+            _ => name.parse::<u64>().ok()? % PIECES_PER_FOLDER,
+        };
+        self.child(parent, position).filter(|(_, own)| own == name).map(|(node, _)| node)
+    }
+
+    fn attributes(&self, node: Node) -> io::Result<FileAttr> {
+        let (kind, size, time_s) = match node {
+            Node::Zeros => (FileType::RegularFile, PIECE_BYTES, 1),
+            Node::Piece(item, piece) => match self.items[item].entry(piece)? {
+                entry if entry.is_hole => (FileType::Symlink, link().len() as u64, 1),
+                entry => {
+                    (FileType::RegularFile, pieces::piece_bytes(self.items[item].bytes, piece), entry.time_s)
+                }
+            },
+            _ => (FileType::Directory, 0, 1),
+        };
+        let time = UNIX_EPOCH + Duration::from_secs(time_s);
+        Ok(FileAttr {
+            ino: node.inode(),
+            size,
+            blocks: size.div_ceil(512),
+            atime: time,
+            mtime: time,
+            ctime: time,
+            crtime: time,
+            kind,
+            perm: if kind == FileType::Directory { 0o700 } else { 0o600 },
+            nlink: 1,
+            uid: 0,
+            gid: 0,
+            rdev: 0,
+            blksize: 4096,
+            flags: 0,
+        })
+    }
+
+    fn content(&self, node: Node) -> Option<Vec<u8>> {
+        let Node::Piece(item, piece) = node else { return Some(vec![0; PIECE_BYTES as usize]) };
+        // After an error, the connection's next reply could be that of another request.
+        if self.failure.get().is_some() {
+            return None;
+        }
+        let item = &self.items[item];
+        let data = item.read(piece).map_err(|error| self.failure.set((item.name.clone(), error))).ok()?;
+        let _ = self.transfer.advance(data.len() as u64);
+        Some(data)
+    }
+}
+
+fn link() -> String {
+    format!("../../{ZEROS_FILE}")
+}
+
+struct Server {
+    tree: Arc<Tree>,
+    last_handle: u64,
+}
+
+impl Filesystem for Server {
+    fn lookup(&mut self, _: &Request<'_>, parent: u64, name: &OsStr, reply: ReplyEntry) {
+        match name
+            .to_str()
+            .and_then(|name| self.tree.find(Node::of(parent), name))
+            .map(|node| self.tree.attributes(node))
+        {
+            Some(Ok(attributes)) => reply.entry(&CACHE_TIME, &attributes, 0),
+            Some(Err(_)) => reply.error(UNREADABLE),
+            None => reply.error(NOT_FOUND),
+        }
+    }
+
+    fn getattr(&mut self, _: &Request<'_>, inode: u64, _: Option<u64>, reply: ReplyAttr) {
+        match self.tree.attributes(Node::of(inode)) {
+            Ok(attributes) => reply.attr(&CACHE_TIME, &attributes),
+            Err(_) => reply.error(UNREADABLE),
+        }
+    }
+
+    fn readlink(&mut self, _: &Request<'_>, _: u64, reply: ReplyData) {
+        reply.data(link().as_bytes());
+    }
+
+    fn readdir(&mut self, _: &Request<'_>, inode: u64, _: u64, offset: i64, mut reply: ReplyDirectory) {
+        let mut position = offset;
+        while let Some((node, name)) = self.tree.child(Node::of(inode), position.cast_unsigned()) {
+            let Ok(attributes) = self.tree.attributes(node) else { return reply.error(UNREADABLE) };
+            position += 1;
+            if reply.add(attributes.ino, position, attributes.kind, name) {
+                break;
+            }
+        }
+        reply.ok();
+    }
+
+    /// Reads the whole piece in a thread, so that restic's other readers go on. restic opens only a few files at a time.
+    fn open(&mut self, _: &Request<'_>, inode: u64, _: i32, reply: ReplyOpen) {
+        self.last_handle += 1;
+        let (tree, handle) = (self.tree.clone(), self.last_handle);
+        thread::spawn(move || match tree.content(Node::of(inode)) {
+            Some(data) => {
+                tree.open_files().insert(handle, data);
+                reply.opened(handle, FOPEN_DIRECT_IO);
+            }
+            None => reply.error(UNREADABLE),
+        });
+    }
+
+    fn read(
+        &mut self,
+        _: &Request<'_>,
+        _: u64,
+        handle: u64,
+        offset: i64,
+        size: u32,
+        _: i32,
+        _: Option<u64>,
+        reply: ReplyData,
+    ) {
+        match self.tree.open_files().get(&handle).map(|data| data.get(offset as usize..).unwrap_or_default())
+        {
+            Some(rest) => reply.data(&rest[..rest.len().min(size as usize)]),
+            None => reply.error(UNREADABLE),
+        }
+    }
+
+    fn release(
+        &mut self,
+        _: &Request<'_>,
+        _: u64,
+        handle: u64,
+        _: i32,
+        _: Option<u64>,
+        _: bool,
+        reply: ReplyEmpty,
+    ) {
+        self.tree.open_files().remove(&handle);
+        reply.ok();
+    }
+}
+
+/// A mounted [`Tree`]. This process must not open its files: if it were killed meanwhile, it would wait for itself.
+pub(super) struct Mount(pub(super) PathBuf);
+
+impl Mount {
+    pub(super) fn new(folder: &Path, tree: Arc<Tree>) -> io::Result<Self> {
+        fs::create_dir(folder)?;
+        let device = File::options().read(true).write(true).open("/dev/fuse")?;
+        let options = CString::new(format!("fd={},rootmode=40000,user_id=0,group_id=0", device.as_raw_fd()))?;
+        let flags = MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+        mount("hafen-backup", folder, "fuse", flags, options.as_c_str())?;
+        thread::spawn(move || {
+            Session::from_fd(Server { tree, last_handle: 0 }, device.into(), SessionACL::Owner).run()
+        });
+        Ok(Self(folder.to_owned()))
+    }
+}
+
+impl Drop for Mount {
+    fn drop(&mut self) {
+        let _ = unmount(&self.0, UnmountFlags::DETACH);
+    }
+}
