@@ -2,12 +2,14 @@
 
 mod alert;
 mod api_token;
+pub(crate) mod backup;
 mod configuration;
 mod console;
 mod help;
 mod image;
 mod incident;
 mod maintenance;
+pub(crate) mod restore;
 mod safety;
 mod setup;
 mod site;
@@ -185,6 +187,9 @@ pub(crate) enum Command {
     /// Keep ISOs and disk images in the pools
     #[command(subcommand)]
     Image(ImageCommand),
+    /// Back up and restore virtual machines
+    #[command(subcommand)]
+    Backup(backup::BackupCommand),
     /// Check that all virtual machines can still run when hosts fail
     #[command(
         after_help = "Plans the loss of every set of hosts, with all constraints. Nothing is changed.\n\n\

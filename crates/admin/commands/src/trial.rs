@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use crate::arguments::backup::{BackupCommand, ScheduleCommand, TargetCommand};
 use crate::arguments::vm::affinity::AffinityCommand;
 use crate::arguments::vm::health::HealthCommand;
 use crate::arguments::vm::{LifecycleCommand, MoveCommand};
@@ -60,6 +61,13 @@ fn changes_cluster(command: &Command) -> bool {
         Command::Alert(command) => !matches!(command, AlertCommand::List { .. }),
         Command::ApiToken(command) => !matches!(command, ApiTokenCommand::List { .. }),
         Command::Image(command) => !matches!(command, ImageCommand::List { .. }),
+        Command::Backup(command) => !matches!(
+            command,
+            BackupCommand::Status { .. }
+                | BackupCommand::List { .. }
+                | BackupCommand::Target(TargetCommand::List { .. })
+                | BackupCommand::Schedule(ScheduleCommand::List { .. })
+        ),
         Command::User(command) => !matches!(command, UserCommand::List { .. }),
         Command::Storage(command) => !matches!(command, StorageCommand::List { .. }),
         Command::Site(command) => matches!(command, SiteCommand::Apply { .. }),

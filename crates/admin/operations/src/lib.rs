@@ -11,6 +11,7 @@ pub mod alert_targets;
 pub mod api_tokens;
 pub mod apply_vm;
 mod attributes;
+pub mod backups;
 mod batch_moves;
 mod budgets;
 mod capacity;
@@ -101,7 +102,7 @@ pub use problems::{
     Urgency, explain_faults, failure_words, fencing_details, fencing_words, halted_task, health_problems,
     impaired_vms, names, problems,
 };
-pub use problems::{LEASE_PROBLEM, lease_problems, lease_summary};
+pub use problems::{BACKUP_PROBLEM, LEASE_PROBLEM, backup_problems, lease_problems, lease_summary};
 pub use proposal_goals::ProposalGoals;
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
 pub use reading::{READ_TIMEOUT, ReadCall};
@@ -118,7 +119,9 @@ pub use switches::{Switch, UnaffectedMember, switch};
 pub use timing_limits::{OutOfRange, timings_out_of_range, zero_watchdog_timeout};
 pub use users::{Accounts, HostAccounts, grant, without_role};
 pub use validity::{conforms, would_start_twice};
+pub use vms::{ConfigurationPart, RestoreInPlace, RestoreSpec, RestoreVm, TestReport, TestRestore};
 pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, ValueKind, resource_element};
+pub use vms::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};
 pub use vms::{
     Abilities, CardListing, ChangeDevices, ChangeVm, CloneSpec, CloneVm, CreateVm, DeleteVm, DeviceSpec,
     DiskSource, DiskSpec, DriveListing, FirmwareSources, ForeignSpec, GUESTS_BUSY, Import, ImportVm,

@@ -1,6 +1,7 @@
 //! The list of a cluster's problems, shared by the status, the terminal UI and the web console. Each cause is one row, with the
 //! affected resources and the next step. Problems that wait for an operator come first.
 
+mod backups;
 mod failures;
 mod fallback_links;
 mod health;
@@ -18,6 +19,7 @@ use serde::Serialize;
 use crate::restart::released_ban::Halt;
 use crate::{ClusterSnapshot, Condition};
 
+pub use backups::{BACKUP_PROBLEM, backup_problems};
 pub use failures::failure_words;
 pub use health::{
     GUEST_FAILED, Impairment, NETWORK_LOST, STORAGE_LOST, explain_faults, health_problems, impaired_vms,
@@ -196,6 +198,9 @@ pub struct Overview<'p> {
     /// The space of the site file's pools.
     #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub pools: std::collections::BTreeMap<String, hafen_site_config::Space>,
+    /// The last results of the backups.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backups: Vec<crate::backups::BackupState>,
 }
 
 impl<'p> Overview<'p> {
@@ -207,6 +212,7 @@ impl<'p> Overview<'p> {
             headline: snapshot.headline(),
             problems: problems(snapshot, moment),
             pools: crate::pool_spaces(&snapshot.status),
+            backups: snapshot.backups.clone(),
         }
     }
 }
@@ -248,6 +254,7 @@ pub fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> V
     all.extend(health_problems(status, snapshot.seen_at, None));
     failures::problems(snapshot, moment, &mut all);
     resources::problems(snapshot, &mut all);
+    all.extend(backup_problems(&snapshot.backups, moment).into_iter().map(|(_, problem)| problem));
     all.extend(snapshot.forgotten_restarts().map(|halt| standing_still(halt, moment)));
     let warning = |text: &String| Problem::new(Urgency::Risk, Condition::Warn, "warning", text, "");
     all.extend(status.other_warnings().map(warning));

@@ -28,6 +28,7 @@ pub struct ClusterSnapshot {
     pub leftovers: Vec<Leftover>,
     /// When the snapshot was taken, in seconds since the Unix epoch.
     pub seen_at: u64,
+    pub backups: Vec<crate::backups::BackupState>,
     /// The states from the status report, by resource.
     states: BTreeMap<String, ResourceState>,
     /// The VMs that are active and do not work.
@@ -78,6 +79,7 @@ impl ClusterSnapshot {
         let mut snapshot = Self {
             states: status.resources.iter().map(|one| (one.id.clone(), one.resource_state())).collect(),
             impaired: impaired_vms(&status),
+            backups: crate::backups::backup_states(cib, &status, now),
             status,
             resources,
             conditions,

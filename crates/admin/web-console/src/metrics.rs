@@ -2,6 +2,7 @@
 //!
 //! Only this host's daemon is asked, so another host cannot delay a scrape.
 
+mod backups;
 pub(crate) mod catalog;
 mod health;
 mod lease;

@@ -62,8 +62,18 @@ pub enum TaskKind {
     ChangeDevices,
     /// Creates a VM from the files of another product.
     ImportVm,
+    /// Restores a VM from a backup, as a new VM or in place.
+    RestoreVm,
+    /// Boots a backup without a network, and removes it again.
+    TestRestore,
+    /// Creates a snapshot, reverts to one, or deletes one.
+    Snapshot,
+    MoveDisk,
     AddImage,
     RemoveImage,
+    Backup,
+    VerifyBackups,
+    PruneBackups,
     SiteApply,
     Fix,
     /// A kind from a later release.
@@ -91,8 +101,15 @@ impl TaskKind {
             Self::ApplyVm => "apply-vm",
             Self::ChangeDevices => "change-devices",
             Self::ImportVm => "import-vm",
+            Self::RestoreVm => "restore-vm",
+            Self::TestRestore => "test-restore",
+            Self::Snapshot => "snapshot",
+            Self::MoveDisk => "move-disk",
             Self::AddImage => "add-image",
             Self::RemoveImage => "remove-image",
+            Self::Backup => "backup",
+            Self::VerifyBackups => "verify-backups",
+            Self::PruneBackups => "prune-backups",
             Self::SiteApply => "site-apply",
             Self::Fix => "fix",
             Self::Unknown => "unknown",

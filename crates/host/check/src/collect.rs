@@ -257,6 +257,7 @@ fn daemon(host: &Host, drill: bool, situation: &mut CheckInput, tell: &mut dyn F
                 && let Ok(mut cluster) = hafen_system::local_daemon::cluster(host)
             {
                 view.weaknesses = cluster.self_fencing_weaknesses(cib);
+                view.backups = cluster.backup_defects(cib);
             }
             let has_devices =
                 situation.cib.as_ref().is_some_and(|cib| cib.fencing_devices().next().is_some());

@@ -4,6 +4,7 @@
 //! down.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+mod backups;
 mod collect;
 pub mod details;
 pub mod detection;
@@ -174,6 +175,8 @@ pub struct DaemonView {
     pub lease_facts: hafen_operations::self_fencing::LeaseFacts,
     /// Weaknesses of the watchdogs and of the lease disk, each with its fix.
     pub weaknesses: Vec<hafen_operations::self_fencing::Weakness>,
+    /// Defects of the backup targets, each with its fix.
+    pub backups: Vec<(String, String)>,
     /// Replies of the fence devices, or the error that prevented the drill. `None` if no drill was attempted.
     pub drill: Option<Result<Vec<FenceCheck>, String>>,
 }
@@ -290,6 +293,7 @@ pub fn judge(situation: &CheckInput) -> Vec<CheckResult> {
     self_fencing::judge(situation, &mut lines);
     vms::judge(situation, &mut lines);
     health::judge(situation, &mut lines);
+    backups::judge(situation, &mut lines);
     site(situation, &mut lines);
     let mut lines = lines.0;
     lines.sort_by(|left, right| {

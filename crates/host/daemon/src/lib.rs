@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod alerts;
+mod backups;
 pub mod bundles;
 mod bus;
 mod changes;

@@ -19,6 +19,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use crate::alerts::Alerts;
+use crate::backups::Backups;
 use crate::bus::{self, Engine, InjectedNetwork};
 use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
@@ -94,6 +95,7 @@ async fn serve(
         shell.exchange_tasks();
         let pause = shell.drain();
         shell.notify.exchange(&shell.node, &mut shell.log);
+        shell.backups.observe(&shell.node);
         if let Some(reason) = shell.exit.take() {
             return shell.end(reason).await;
         }
@@ -146,6 +148,7 @@ struct Shell {
     storage: Storage,
     alerts: Alerts,
     notify: Notify,
+    backups: Backups,
     storage_failures: u64,
     link: Link,
     executor_socket: std::path::PathBuf,
@@ -211,6 +214,7 @@ impl Shell {
             storage: storage.map_err(DaemonError::system("start", "the storage thread"))?,
             alerts: Alerts::new(),
             notify: Notify::new(config),
+            backups: Backups::new(config),
             storage_failures: 0,
             link: executor::start(config.executor_socket(), executor_command(config)?),
             executor_socket: config.executor_socket(),

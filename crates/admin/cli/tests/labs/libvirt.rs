@@ -3,6 +3,7 @@
 mod adopt;
 mod backup_faults;
 mod backup_figures;
+mod backups;
 mod broken;
 mod chains;
 mod channel;

@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Status and diagnosis",
         &["status", "events", "incident", "explain", "check", "alarm", "capacity", "budget"],
     ),
-    ("VMs and hosts", &["vm", "image", "node", "update", "task", "balance", "storage", "shutdown"]),
+    ("VMs and hosts", &["vm", "image", "backup", "node", "update", "task", "balance", "storage", "shutdown"]),
     ("Fencing and quorum", &["fence", "quorum"]),
     ("Configuration", &["config", "shell", "site", "files", "alert", "user", "api-token"]),
     ("Cluster setup", &["init", "token", "join", "leave", "remove", "link", "pki", "switch-over"]),

@@ -3,6 +3,7 @@
 mod alarm;
 mod alert;
 mod api_token;
+mod backup;
 mod budget;
 mod capacity;
 mod check;
@@ -87,6 +88,7 @@ pub fn run(
         Command::Alert(command) => alert::run(command, connection),
         Command::ApiToken(command) => api_token::run(command, connection),
         Command::Image(command) => image::run(command, connection),
+        Command::Backup(command) => backup::run(command, connection),
         Command::User(command) => user::run(command, connection),
         Command::Fence(command) => fence::run(command, connection),
         Command::Quorum(arguments) => quorum::run(arguments, connection),

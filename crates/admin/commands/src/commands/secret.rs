@@ -51,7 +51,7 @@ fn names_password(name: &str) -> bool {
 }
 
 /// Reads a password file, without its final line ending.
-fn read(path: &str) -> anyhow::Result<String> {
+pub(super) fn read(path: &str) -> anyhow::Result<String> {
     let wrong = |why: String| WrongInput(format!("{path}: {why}"));
     let mut bytes = Vec::new();
     let limit = FILE_BYTES_MAXIMUM + 1;

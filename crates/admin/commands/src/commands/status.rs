@@ -194,6 +194,9 @@ fn resource_line(snapshot: &ClusterSnapshot, resource: &ResourceReport, width: u
     if !promoted.is_empty() {
         line += &format!("  (promoted on {})", promoted.join(", "));
     }
+    if let Some(time_s) = hafen_operations::backups::last_good_backup(&snapshot.backups, &resource.id) {
+        line += &format!("  (backup {})", super::backup::age(time_s));
+    }
     if !resource.reason.is_empty() {
         let when = if has_recovered(snapshot, resource) { "earlier: " } else { "" };
         line += &format!("  ({when}{})", resource.reason);

@@ -36,6 +36,8 @@ pub struct VmListing {
     pub used_memory_mib: Option<u64>,
     pub cpu_percent: Option<u32>,
     pub tags: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_backup_ms: Option<u64>,
 }
 
 /// Returns all VMs, in the order of the configuration.
@@ -45,6 +47,7 @@ pub fn list_vms(cib: &Cib, status: &StatusReport) -> Vec<VmListing> {
         status.resources.iter().map(|one| (one.id.as_str(), one)).collect();
     let mut tags = tags_by_object(cib);
     let impaired = crate::impaired_vms(status);
+    let backups = crate::backups::backup_states(cib, status, crate::cluster::now());
     let listing = |vm: VirtualMachine| {
         let (resource, report) = (cib.resource(&vm.id)?, reports.get(vm.id.as_str()).copied());
         let stored = resource.meta(DEFINITION).and_then(Sizes::unpack).map(|one| (one.memory_mib, one.cpus));
@@ -69,6 +72,8 @@ pub fn list_vms(cib: &Cib, status: &StatusReport) -> Vec<VmListing> {
             used_memory_mib: report.and_then(|one| one.memory_mib),
             cpu_percent: report.and_then(|one| one.cpu_percent),
             tags: tags.remove(vm.id.as_str()).unwrap_or_default(),
+            last_backup_ms: crate::backups::last_good_backup(&backups, &vm.id)
+                .map(|time| time.saturating_mul(1000)),
             name: vm.id,
         })
     };

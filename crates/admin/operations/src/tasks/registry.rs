@@ -22,8 +22,13 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     registry.add::<crate::CreateVm>();
     registry.add::<crate::CloneVm>();
     registry.add::<crate::ImportVm>();
+    registry.add::<crate::RestoreVm>();
+    registry.add::<crate::RestoreInPlace>();
+    registry.add::<crate::TestRestore>();
     registry.add::<crate::ChangeVm>();
     registry.add::<crate::ChangeDevices>();
+    registry.add::<crate::ChangeSnapshot>();
+    registry.add::<crate::MoveDisk>();
     registry.add::<crate::DeleteVm>();
     registry.add::<crate::apply_vm::ApplyVm>();
     registry.add::<crate::apply_vm::ApplyVmWithOptions>();
@@ -31,6 +36,9 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     registry.add::<crate::RenameVm>();
     registry.add::<crate::images::AddImage>();
     registry.add::<crate::images::RemoveImage>();
+    registry.add::<crate::backups::BackUp>();
+    registry.add::<crate::backups::VerifyBackups>();
+    registry.add::<crate::backups::PruneBackups>();
     registry.add::<crate::ApplySite>();
     registry.add::<crate::ApplyFix>();
     registry

@@ -101,6 +101,7 @@ fn rename(cib: &mut Cib, old: &str, new: &str) -> Result<(), Failure> {
     check_rename(cib, old, new)?;
     hafen_crm_language::rename(cib, old, new).map_err(|error| Failure::Machine(error.to_string()))?;
     rename_parts(cib, old, new);
+    crate::backups::rename_vm(cib, old, new);
     let node = cib.resource(new).ok_or_else(|| Failure::NoSuchResource(new.to_owned()))?.element().node();
     if let Some(definition) = &definition {
         set_value(

@@ -79,6 +79,13 @@ catalog! {
         VM_IMPAIRED = "hafen_vm_impaired" ["vm", "cause"]
             "Present while a VM is active and does not work. The cause is storage, network or the guest's fault.";
     }
+    "Backups" {
+        BACKUP_SUCCESS = "hafen_backup_last_success_timestamp_seconds" ["kind", "vm", "target"]
+            "The time of the last good backup, or the last success of another job. The kind is vm, cluster, verify, test-restore or prune.";
+        BACKUP_FAILURE = "hafen_backup_last_failure_timestamp_seconds" ["kind", "vm", "target"]
+            "When a job last failed. Missing once it has succeeded again.";
+        BACKUP_OVERDUE = "hafen_backup_overdue" ["kind", "vm", "target"] "Present while the last good backup is too old for its schedule.";
+    }
     "Load of the VMs on this host" {
         SAMPLED = "hafen_load_sampled" [] "Whether the last sample of the VMs has succeeded. With 0, the rest of this group is missing.";
         VM_CPU = "hafen_vm_cpu_seconds_total" ["vm", "host"] "CPU time of a VM, including its emulation.";

@@ -30,6 +30,7 @@ pub(super) fn text(status: Option<&StatusReport>, report: Option<&MetricsReport>
     page.resources(status);
     super::health::write(&mut page, status);
     super::lease::write(&mut page, status);
+    super::backups::write(&mut page, status);
     if let Some(report) = report {
         page.events(status, report);
         page.plans(status, report);
@@ -286,6 +287,7 @@ mod tests {
         let mut status = status;
         crate::metrics::health::tests::add_faults(&mut status);
         crate::metrics::lease::tests::add_lease(&mut status);
+        crate::metrics::backups::tests::add_backup(&mut status);
         let report = MetricsReport {
             should_run: [(name.clone(), true)].into(),
             task_failures_ms: [("migrate".into(), 7)].into(),

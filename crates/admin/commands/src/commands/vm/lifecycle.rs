@@ -241,6 +241,7 @@ pub(super) fn show(
         let printed = cluster.definition(vm).map(|definition| out!("{}", definition.text));
         labels::show(&cluster.cib(false)?, vm);
         labels::show_guest(&mut cluster, vm);
+        crate::commands::backup::show(&mut cluster, vm);
         return Ok(printed?);
     }
     let changes = cluster.definition_history(vm)?;

@@ -11,8 +11,8 @@ use crate::commands::alarm::utc;
 use crate::commands::table::Column::{Left, Right};
 use crate::target;
 
-const HEAD: [&str; 10] =
-    ["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU", "TAGS"];
+const HEAD: [&str; 11] =
+    ["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU", "TAGS", "BACKUP"];
 
 pub(super) fn run(tags: &[String], json: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
@@ -27,10 +27,11 @@ pub(super) fn run(tags: &[String], json: bool, connection: &ConnectionOptions) -
     Ok(())
 }
 
-/// Formats the table. Scripts read its columns by position, so the tags come last, and only if a VM has any.
+/// Formats the table. Scripts read its columns by position, so the tags and the last backup come last, and only if a VM has any.
 fn table(vms: &[VmListing], at_terminal: bool) -> String {
+    let has_backups = vms.iter().any(|vm| vm.last_backup_ms.is_some());
     let has_tags = vms.iter().any(|vm| !vm.tags.is_empty());
-    let line = |[name, state, host, memory, cpus, live, since, used, load, tags]: [String; 10]| {
+    let line = |[name, state, host, memory, cpus, live, since, used, load, tags, backup]: [String; 11]| {
         format!(
             "{} {} {} {} {}  {}  {} {} {}{}\n",
             Left(16).pad(name),
@@ -42,7 +43,11 @@ fn table(vms: &[VmListing], at_terminal: bool) -> String {
             Left(23).pad(since),
             Right(10).pad(used),
             Right(5).pad(load),
-            if has_tags { format!("  {tags}") } else { String::new() }
+            match (has_tags, has_backups) {
+                (_, true) => format!("  {}  {backup}", Left(16).pad(tags)),
+                (true, false) => format!("  {tags}"),
+                (false, false) => String::new(),
+            }
         )
     };
     let rows = std::iter::once(HEAD.map(str::to_owned)).chain(vms.iter().map(|vm| cells(vm, at_terminal)));
@@ -52,7 +57,7 @@ fn table(vms: &[VmListing], at_terminal: bool) -> String {
         .collect()
 }
 
-fn cells(vm: &VmListing, at_terminal: bool) -> [String; 10] {
+fn cells(vm: &VmListing, at_terminal: bool) -> [String; 11] {
     let or_dash = |known: Option<String>| known.unwrap_or_else(|| "-".to_owned());
     let mib = |mib: Option<u64>| or_dash(mib.map(|mib| format!("{mib} MiB")));
     let target = vm.migrates_to.iter().filter(|_| at_terminal).map(|host| format!(" > {host}"));
@@ -69,5 +74,6 @@ fn cells(vm: &VmListing, at_terminal: bool) -> [String; 10] {
         mib(vm.used_memory_mib),
         or_dash(vm.cpu_percent.map(|percent| format!("{percent}%"))),
         or_dash((!vm.tags.is_empty()).then(|| Vec::from_iter(vm.tags.iter().map(String::as_str)).join(","))),
+        or_dash(vm.last_backup_ms.map(|time_ms| crate::commands::backup::age(time_ms / 1000))),
     ]
 }

@@ -13,6 +13,23 @@ tests:
         exp_alerts:
           - exp_labels: {job: c, severity: warning}
             exp_annotations: {summary: "The lease of c has a problem. See `hafen status`."}
+  - name: an old backup alerts, and a failure until the next success
+    interval: 1m
+    input_series:
+      - {series: 'hafen_backup_overdue{job="c",instance="a",kind="vm",vm="web",target="nas"}', values: 1x5}
+      - {series: 'hafen_backup_last_failure_timestamp_seconds{job="c",instance="a",kind="verify",target="nas"}', values: 0 0 stale}
+    alert_rule_test:
+      - alertname: HafenBackupOverdue
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: c, kind: vm, vm: web, target: nas, severity: warning}
+            exp_annotations: {summary: "The last good backup of web on nas is too old. See `hafen backup status`."}
+      - alertname: HafenBackupFailed
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: c, kind: verify, target: nas, severity: warning}
+            exp_annotations: {summary: "The backup job verify on nas has failed. See `hafen backup status`."}
+      - {alertname: HafenBackupFailed, eval_time: 3m}
   - name: only a VM that should run and stays down alerts, as the hosts with quorum see it
     interval: 1m
     input_series:

@@ -140,6 +140,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.vm }} is paused."
+      - alert: HafenBackupOverdue
+        expr: max by (job, kind, vm, target) (hafen_backup_overdue)
+        labels: {severity: warning}
+        annotations:
+          summary: "The last good backup of {{ or $labels.vm $labels.kind }} on {{ $labels.target }} is too old. See `hafen backup status`."
+      - alert: HafenBackupFailed
+        expr: time() - max by (job, kind, vm, target) (hafen_backup_last_failure_timestamp_seconds) < 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup job {{ or $labels.vm $labels.kind }} on {{ $labels.target }} has failed. See `hafen backup status`."
       - alert: HafenMigrationFailed
         expr: max by (job) (increase(hafen_migrations_total{result="failed"}[30m])) > 0
         labels: {severity: warning}

@@ -1,0 +1,39 @@
+//! Backups of VMs and of the configuration: their targets, schedules, tasks and results. The hosts do the reading and writing.
+
+mod changes;
+mod config;
+mod ledger;
+mod repository;
+mod requests;
+mod scheduler;
+mod states;
+mod task;
+#[cfg(test)]
+mod tests;
+mod times;
+
+pub use hafen_procedures::backup::{Job, JobFailure, JobKind};
+
+pub use self::changes::{BackupChange, PreparedBackupChange};
+pub(crate) use self::config::rename_vm;
+pub use self::config::{
+    BackupSchedule, BackupTarget, invalid_entries, is_configured, named_schedule, named_target, schedules,
+    targets,
+};
+pub use self::ledger::{ATTRIBUTE_PREFIX, Ledger, overdue_jobs, record_result};
+pub use self::repository::{FolderFacts, InspectTargets, TargetFacts, any_host};
+pub use self::requests::{BackupSpec, PreparedBackups};
+pub use self::scheduler::Scheduler;
+pub use self::states::{BackupState, backup_states, last_good_backup};
+pub use self::task::{BackUp, PruneBackups, VerifyBackups, is_subject};
+pub use self::times::{Retention, Times, format_interval, parse_interval};
+use crate::Failure;
+
+/// The name under which the cluster's configuration is backed up. No VM can have it.
+pub const CLUSTER: &str = "@cluster";
+/// The file with the configuration in such a backup. It includes the site file.
+pub const CONFIGURATION_FILE: &str = "cib.xml";
+
+fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
+    Err(Failure::Machine(why.into()))
+}

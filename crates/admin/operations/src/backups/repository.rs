@@ -1,0 +1,198 @@
+//! Reads a target's repository, and checks that every host can use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use serde::{Deserialize, Serialize};
+
+use super::{BackupTarget, CLUSTER, named_target, refuse, schedules, targets};
+use crate::cluster::now;
+use crate::hypervisor::{BackupError, ListBackups, ListedBackup, Manifest, OpenRepository, ReadManifest};
+use crate::{Cluster, Failure, names};
+
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// Limit of the backups that one prune removes. The next one removes more.
+const REMOVED_MAXIMUM: usize = 2000;
+
+/// A host's view of a target's folder.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FolderFacts {
+    /// Whether the folder, or else the nearest one above it, is on the root file system.
+    pub is_on_root: bool,
+    /// The SHA-256 of the repository's `config` file, which no two repositories share.
+    pub identity: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TargetFacts {
+    pub has_restic: bool,
+    /// A folder that does not answer in time is missing.
+    pub folders: BTreeMap<String, FolderFacts>,
+}
+
+hafen_rpc::calls! {
+    "backup.inspect" => InspectTargets { folders: Vec<String> } -> TargetFacts, timeout = INSPECT_TIMEOUT;
+}
+
+/// Returns the host for a job that needs no VM.
+pub fn any_host(cluster: &mut Cluster) -> Result<String, Failure> {
+    Ok(cluster.running()?.brief_status()?.host)
+}
+
+fn of_target<T>(target: &BackupTarget, reply: Result<T, BackupError>) -> Result<T, Failure> {
+    reply.or_else(|error| refuse(format!("backup target {}: {error}", target.name)))
+}
+
+/// Returns what keeps hosts from using these targets, each with its fix. Without `exists`, the repository is still to be created.
+pub(super) fn defects(
+    all: &[BackupTarget],
+    hosts: &BTreeMap<String, TargetFacts>,
+    exists: bool,
+) -> Vec<(String, String)> {
+    let those = |test: &dyn Fn(&TargetFacts) -> bool| {
+        let found: Vec<&String> =
+            hosts.iter().filter(|(_, facts)| test(facts)).map(|(host, _)| host).collect();
+        (!found.is_empty()).then(|| names(&found))
+    };
+    let missing = those(&|facts| !facts.has_restic);
+    let mut found = Vec::from_iter(
+        missing.map(|on| (format!("restic is missing on {on}"), "Run `apt install restic` there".to_owned())),
+    );
+    for (target, folder) in all.iter().filter_map(|target| Some((target, target.folder()?))) {
+        let seen =
+            |test: fn(&FolderFacts) -> bool| those(&|facts| facts.folders.get(folder).is_some_and(test));
+        let identities: BTreeSet<_> =
+            hosts.values().filter_map(|facts| facts.folders.get(folder)?.identity.as_ref()).collect();
+        let defect = if let Some(on) = those(&|facts| !facts.folders.contains_key(folder)) {
+            format!("does not answer on {on}")
+        } else if let Some(on) = seen(|facts| facts.is_on_root).filter(|_| target.needs_mount) {
+            format!("is on the root file system of {on}, which backups would fill")
+        } else if let Some(on) = seen(|facts| facts.identity.is_none()).filter(|_| exists) {
+            format!("has no repository on {on}")
+        } else if identities.len() > 1 {
+            "has different repositories on different hosts".to_owned()
+        } else {
+            continue;
+        };
+        let fix = "Mount the same shared file system there on every host".to_owned();
+        found.push((format!("the folder {folder} of the backup target {} {defect}", target.name), fix));
+    }
+    found
+}
+
+/// Returns the backups that no retention keeps, the oldest first. Only this cluster's backups of what an enabled schedule selects
+/// can be among them, and never the newest of a VM. The retentions of disabled schedules still protect.
+pub(super) fn expired(
+    cib: &Cib,
+    target: &BackupTarget,
+    mark: &str,
+    all: &[ListedBackup],
+    now_s: u64,
+) -> Vec<ListedBackup> {
+    let mut own = schedules(cib);
+    own.retain(|schedule| schedule.target == target.name && !target.is_append_only);
+    let (mut managed, mut kept) = (BTreeSet::new(), BTreeSet::new());
+    for schedule in &own {
+        for name in schedule.selected(cib).into_iter().chain([CLUSTER.to_owned()]) {
+            let times = all
+                .iter()
+                .filter(|one| one.owner == mark && one.name == name)
+                .map(|one| one.time_s)
+                .collect();
+            kept.extend(
+                schedule
+                    .keep
+                    .kept(&times, now_s, &schedule.zone())
+                    .into_iter()
+                    .map(|time| (name.clone(), time)),
+            );
+            managed.extend(schedule.is_enabled.then_some(name));
+        }
+    }
+    let is_expired = |one: &&ListedBackup| {
+        one.owner == mark && managed.contains(&one.name) && !kept.contains(&(one.name.clone(), one.time_s))
+    };
+    let mut found: Vec<ListedBackup> = all.iter().filter(is_expired).cloned().collect();
+    found.sort_by_key(|one| one.time_s);
+    found.truncate(REMOVED_MAXIMUM);
+    found
+}
+
+impl Cluster {
+    /// Lists the complete backups of a VM or of all, the newest first.
+    pub fn list_backups(
+        &mut self,
+        target: &BackupTarget,
+        vm: Option<&str>,
+    ) -> Result<Vec<ListedBackup>, Failure> {
+        let (host, call) =
+            (any_host(self)?, ListBackups { repository: target.repository(), name: vm.map(str::to_owned) });
+        of_target(target, self.call(&host, &call)?)
+    }
+
+    /// Returns the backup whose id begins with `id`. By default it is the newest that this cluster has made, or else of any cluster.
+    pub fn find_backup(
+        &mut self,
+        target: Option<&str>,
+        vm: &str,
+        id: Option<&str>,
+    ) -> Result<(BackupTarget, ListedBackup, Manifest), Failure> {
+        let (target, status) = (named_target(&self.cib(false)?, target)?, self.running()?.brief_status()?);
+        let (mut all, name) = (self.list_backups(&target, Some(vm))?, &target.name);
+        all.retain(|one| id.is_none_or(|id| one.id.starts_with(id)));
+        let mark = target.mark(&status.cluster);
+        let backup = match (id, all.iter().find(|one| one.owner == mark).or(all.first())) {
+            (Some(id), _) if all.len() > 1 => {
+                return refuse(format!("several backups of {vm} begin with {id}. Give more digits"));
+            }
+            (_, Some(backup)) => backup.clone(),
+            (Some(id), None) => {
+                return refuse(format!("{name} has no backup {id} of {vm}. See `hafen backup list`"));
+            }
+            (None, None) => return refuse(format!("{name} has no backup of {vm}. See `hafen backup list`")),
+        };
+        let call = ReadManifest { repository: target.repository(), backup: backup.id.clone() };
+        let manifest = of_target(&target, self.call(&status.host, &call)?)?;
+        Ok((target, backup, manifest))
+    }
+
+    /// Returns the backups that a prune would remove now.
+    pub fn expired_backups(&mut self, target: &BackupTarget) -> Result<Vec<ListedBackup>, Failure> {
+        let (all, status) = (self.list_backups(target, None)?, self.running()?.brief_status()?);
+        Ok(expired(&self.cib(false)?, target, &target.mark(&status.cluster), &all, now()))
+    }
+
+    /// Returns what keeps hosts from using the targets, each with its fix.
+    pub fn backup_defects(&mut self, cib: &Cib) -> Vec<(String, String)> {
+        let all = targets(cib);
+        if all.is_empty() { Vec::new() } else { self.defects_of(&all, true).unwrap_or_default() }
+    }
+
+    /// Leaves out the hosts that are away, or have the previous release.
+    fn defects_of(&mut self, all: &[BackupTarget], exists: bool) -> Result<Vec<(String, String)>, Failure> {
+        let call = InspectTargets {
+            folders: all.iter().filter_map(BackupTarget::folder).map(str::to_owned).collect(),
+        };
+        let members = self.running()?.brief_status()?.hosts.into_iter().filter(|host| host.is_member());
+        let hosts = members
+            .filter_map(|host| self.call(&host.name, &call).ok().map(|facts| (host.name, facts)))
+            .collect();
+        Ok(defects(all, &hosts, exists))
+    }
+
+    /// Opens a repository, or with `creates` makes it, and checks that all hosts see it.
+    pub(super) fn try_target(&mut self, target: &BackupTarget, creates: bool) -> Result<(), Failure> {
+        let check = |cluster: &mut Self, exists: bool| match cluster
+            .defects_of(std::slice::from_ref(target), exists)?
+            .pop()
+        {
+            Some((what, fix)) => refuse(format!("{what}. {fix}")),
+            None => Ok(()),
+        };
+        check(self, false)?;
+        let host = any_host(self)?;
+        of_target(target, self.call(&host, &OpenRepository { repository: target.repository(), creates })?)?;
+        if target.folder().is_some() && target.needs_mount { check(self, true) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,180 @@
+use std::collections::BTreeMap;
+
+use hafen_api::{HostReport, StatusReport};
+use hafen_cib::Cib;
+use hafen_procedures::backup::JobRecord;
+
+use super::ledger::{attribute, published};
+use super::repository::{defects, expired};
+use super::*;
+use crate::hypervisor::ListedBackup;
+use crate::rewriting::replace;
+use crate::{Cluster, backup_problems};
+
+const DAY: u64 = 86_400;
+
+fn target() -> BackupTarget {
+    let mut target = BackupTarget::new("nas", "rest:https://ann:rowan@nas.example/hafen", "sloe");
+    target.environment.insert("AWS_SECRET_ACCESS_KEY".to_owned(), "hazel".to_owned());
+    BackupTarget { owner: "1".to_owned(), ..target }
+}
+
+fn schedule(name: &str, keep: &str) -> BackupSchedule {
+    let (tags, keep) = (vec!["prod".to_owned()], keep.parse().unwrap());
+    BackupSchedule { tags, keep, time_zone: "UTC".to_owned(), ..BackupSchedule::new(name, "nas") }
+}
+
+fn cib(schedules: &[BackupSchedule]) -> Cib {
+    let vms = "primitive web VirtualDomain params config=/web.xml\nprimitive db VirtualDomain params config=/db.xml\ntag prod web";
+    let mut cib = Cib::new();
+    replace(&mut cib, &[], vms).unwrap();
+    let mut cluster = Cluster::of_draft(cib);
+    for change in [BackupChange::AddTarget(target())]
+        .into_iter()
+        .chain(schedules.iter().cloned().map(BackupChange::AddSchedule))
+    {
+        cluster.change(|cib| change.apply(cib)).unwrap();
+    }
+    cluster.cib(false).unwrap()
+}
+
+/// Returns the status of three hosts, of which the first coordinates.
+fn status() -> StatusReport {
+    let hosts = ["a", "b", "c"].map(|name| HostReport { name: name.to_owned(), ..HostReport::default() });
+    StatusReport { hosts: hosts.into(), coordinator: Some("a".to_owned()), ..StatusReport::default() }
+}
+
+fn publish(status: &mut StatusReport, host: usize, name: String, record: Option<JobRecord>) {
+    let attributes = &mut status.hosts[host].attributes;
+    match record {
+        Some(record) => attributes.insert(name, serde_json::to_string(&record).unwrap()),
+        None => attributes.remove(&name),
+    };
+}
+
+#[test]
+fn settings_are_read_as_they_were_stored_and_viewers_get_no_secret() {
+    let nightly = BackupSchedule {
+        limit_bytes_per_second: Some(7),
+        exclude: vec!["db".to_owned()],
+        ..schedule("nightly", "last=2")
+    };
+    let mut cib = cib(std::slice::from_ref(&nightly));
+    assert_eq!((targets(&cib), schedules(&cib)), (vec![target()], vec![nightly.clone()]));
+    assert!(crate::alert_targets::configured(&cib).is_empty() && invalid_entries(&cib).is_empty());
+    let masked = hafen_vm_config::secrets::masked_cib(&cib.to_xml()).unwrap();
+    assert!(["rowan", "sloe", "hazel"].iter().all(|secret| !masked.contains(secret)), "{masked}");
+    assert_eq!(targets(&Cib::parse(&masked).unwrap())[0].location(), "rest:https://nas.example/hafen");
+    for refused in [
+        BackupChange::RemoveTarget("nas".to_owned()),
+        BackupChange::AddTarget(BackupTarget { name: "twin".to_owned(), ..target() }),
+        BackupChange::AddTarget(BackupTarget::new("other", "rclone:x", "sloe")),
+        BackupChange::AddSchedule(nightly.clone()),
+        BackupChange::SetSchedule(BackupSchedule { time_zone: "Nowhere".to_owned(), ..nightly.clone() }),
+        BackupChange::SetSchedule(BackupSchedule { vms: vec!["typo".to_owned()], ..nightly }),
+    ] {
+        assert!(refused.apply(&mut cib).is_err(), "{refused:?}");
+    }
+    rename_vm(&mut cib, "db", "sql");
+    assert_eq!(schedules(&cib)[0].exclude, ["sql"]);
+}
+
+#[test]
+fn a_prune_removes_only_what_every_schedule_of_this_cluster_gives_up() {
+    let backup = |name: &str, owner: &str, day: u64| ListedBackup {
+        id: format!("{name}-{owner}-{day}"),
+        name: name.to_owned(),
+        owner: owner.to_owned(),
+        time_s: day * DAY,
+        ..ListedBackup::default()
+    };
+    let series = [("web", "own"), ("web", "other"), ("db", "own"), ("deleted", "own"), (CLUSTER, "own")];
+    let mut all: Vec<_> =
+        series.iter().flat_map(|(name, owner)| (1..=3).map(|day| backup(name, owner, day))).collect();
+    all.push(backup("web", "other", 4));
+    let removed = |schedules: &[BackupSchedule], target: &BackupTarget| {
+        Vec::from_iter(expired(&cib(schedules), target, "own", &all, 999 * DAY).into_iter().map(|one| one.id))
+    };
+    let (short, long) =
+        (schedule("short", "last=1"), BackupSchedule { is_enabled: false, ..schedule("long", "daily=2") });
+    assert_eq!(
+        removed(std::slice::from_ref(&short), &target()),
+        ["web-own-1", "@cluster-own-1", "web-own-2", "@cluster-own-2"]
+    );
+    assert_eq!(removed(&[short.clone(), long.clone()], &target()), ["web-own-1", "@cluster-own-1"]);
+    assert!(removed(&[long], &target()).is_empty());
+    assert!(removed(&[short], &BackupTarget { is_append_only: true, ..target() }).is_empty());
+    assert_ne!(target().mark("first"), target().mark("copy"));
+}
+
+#[test]
+fn a_record_is_published_once_and_outlives_its_host() {
+    let (cib, mut status, job) = (cib(&[]), status(), Job::new(JobKind::Vm, "web", "nas"));
+    let mut daemons = [(); 3].map(|()| Scheduler::default());
+    let mut settle = |status: &mut StatusReport| {
+        for (host, daemon) in (0..3).flat_map(|_| [2, 1, 0]).map(|host| (host, ["a", "b", "c"][host])) {
+            status.host = daemon.to_owned();
+            daemons[host].ledger.merge(status);
+            for (name, record) in daemons[host].exchange(&cib, status) {
+                publish(status, host, name, record);
+            }
+        }
+        assert_eq!(published(status).count(), 1, "{:?}", status.hosts);
+        Ledger::of(status).get(&job)
+    };
+    publish(&mut status, 1, attribute(&job), Some(JobRecord::default().succeeded(DAY, DAY)));
+    publish(&mut status, 1, attribute(&Job::new(JobKind::Vm, "deleted", "nas")), Some(JobRecord::default()));
+    assert_eq!(settle(&mut status).good_s, Some(DAY));
+    status.hosts[1].attributes.clear();
+    publish(&mut status, 2, attribute(&job), Some(JobRecord::default().failed("full", 2 * DAY)));
+    let record = settle(&mut status);
+    assert!(record.good_s == Some(DAY) && record.failure.is_some(), "{record:?}");
+    status.hosts.iter_mut().for_each(|host| host.attributes.clear());
+    assert_eq!(settle(&mut status), record);
+}
+
+#[test]
+fn a_failed_and_an_old_backup_are_problems() {
+    let (cib, mut status) = (cib(&[schedule("nightly", "last=1")]), status());
+    let mut record =
+        JobRecord::default().succeeded(DAY + 7200, DAY + 7200).failed("the target is full", 2 * DAY + 7200);
+    record.since_s = Some(DAY);
+    publish(&mut status, 0, attribute(&Job::new(JobKind::Vm, "web", "nas")), Some(record));
+    let texts = |now_s| {
+        let states = backup_states(&cib, &status, now_s);
+        assert_eq!(last_good_backup(&states, "web"), Some(DAY + 7200));
+        Vec::from_iter(
+            backup_problems(&states, &|_| "then".to_owned()).iter().map(|(_, problem)| problem.text()),
+        )
+    };
+    let failed = "The backup of web to nas has failed: the target is full";
+    assert_eq!(texts(2 * DAY + 9000), [failed]);
+    assert_eq!(
+        texts(3 * DAY),
+        [failed, "The backup of web to nas is overdue: the last good one is from then"]
+    );
+}
+
+#[test]
+fn a_folder_must_be_mounted_and_the_same_on_all_hosts() {
+    let host = |is_on_root, identity: Option<&str>| TargetFacts {
+        has_restic: true,
+        folders: BTreeMap::from([(
+            "/nas".to_owned(),
+            FolderFacts { is_on_root, identity: identity.map(str::to_owned) },
+        )]),
+    };
+    for (second, wanted) in [
+        (host(false, Some("1")), None),
+        (host(true, None), Some("on the root file system of b")),
+        (host(false, None), Some("has no repository on b")),
+        (host(false, Some("2")), Some("different repositories")),
+        (TargetFacts { has_restic: true, ..TargetFacts::default() }, Some("does not answer on b")),
+        (TargetFacts { has_restic: false, ..host(false, Some("1")) }, Some("restic is missing on b")),
+    ] {
+        let hosts = BTreeMap::from([("a".to_owned(), host(false, Some("1"))), ("b".to_owned(), second)]);
+        let found = defects(&[BackupTarget::new("nas", "/nas", "sloe")], &hosts, true);
+        assert_eq!(found.len(), usize::from(wanted.is_some()), "{found:?}");
+        assert!(found.iter().zip(wanted).all(|((what, _), wanted)| what.contains(wanted)), "{found:?}");
+    }
+}
