@@ -23,7 +23,7 @@ export INITRD=No
 mmdebstrap "$@" --customize-hook='mkdir -p "$1/srv/packages/partial"' \
     --customize-hook='chroot "$1" apt-get install -y --download-only --no-install-recommends -o Dir::Cache::archives=/srv/packages \
         corosync corosync-qdevice corosync-qnetd pacemaker pacemaker-cli-utils crmsh sbd libvirt-daemon-system libvirt-clients libvirt-daemon-driver-xen \
-        ifupdown ifenslave bridge-utils open-iscsi multipath-tools lvm2 lvm2-lockd dlm-controld nfs-kernel-server drbd-utils ocfs2-tools ovmf swtpm-tools restic' \
+        ifupdown ifenslave bridge-utils open-iscsi multipath-tools lvm2 lvm2-lockd dlm-controld nfs-kernel-server drbd-utils ocfs2-tools ovmf swtpm-tools' \
     "$suite" "$root"
 cd "$root/srv/packages"
 rm -r partial lock

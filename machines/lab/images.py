@@ -33,7 +33,7 @@ KINDS = {
     "site": [
         *("hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients", "ifupdown", "ifenslave"),
         *("open-iscsi", "multipath-tools", "lvm2", "lvm2-lockd", "dlm-controld", "nfs-kernel-server", "bridge-utils"),
-        *("drbd-utils", "ocfs2-tools", "ovmf", "swtpm-tools", "restic"),
+        *("drbd-utils", "ocfs2-tools", "ovmf", "swtpm-tools"),
     ],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],
     "sbd": ["pacemaker", "pacemaker-cli-utils", "crmsh", "sbd", "open-iscsi"],
