@@ -23,6 +23,9 @@ const BUSY_PAUSE: Duration = Duration::from_secs(5);
 const IDLE_PAUSE: Duration = Duration::from_secs(60);
 /// Pause before a job is started again whose task has ended without a record.
 const UNRECORDED_PAUSE: Duration = Duration::from_secs(900);
+/// How long a pass waits for a busy cluster to settle, and how often it checks.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(45);
+const SETTLE_PAUSE: Duration = Duration::from_secs(1);
 /// Limit of the overdue jobs that are published. An attribute holds 64 KiB.
 const OVERDUE_MAXIMUM: usize = 400;
 
@@ -36,6 +39,7 @@ pub struct Scheduler {
     unpublished: BTreeSet<String>,
     /// The started jobs, with their records at that time.
     started: BTreeMap<Job, (JobRecord, Instant)>,
+    unsettled_since: Option<Instant>,
 }
 
 fn candidate(job: Job, due_s: u64, status: &StatusReport) -> Candidate {
@@ -54,7 +58,14 @@ impl Scheduler {
         let (cib, status, now_s) = (cluster.cib(false)?, cluster.running()?.brief_status()?, now());
         self.ledger.merge(&status);
         if !status.quorate || status.coordinator.is_none() {
+            self.unsettled_since = None;
             return Ok(BUSY_PAUSE);
+        }
+        // Each changed attribute causes a new plan, which could delay a failover.
+        self.unsettled_since =
+            status.waiting_for.as_ref().map(|_| self.unsettled_since.unwrap_or_else(Instant::now));
+        if self.unsettled_since.is_some_and(|since| since.elapsed() < SETTLE_TIMEOUT) {
+            return Ok(SETTLE_PAUSE);
         }
         let (all, is_coordinator) = (schedules(&cib), status.coordinator.as_ref() == Some(&status.host));
         let jobs = if is_coordinator { scheduled_jobs(&cib, &all) } else { Jobs::new() };

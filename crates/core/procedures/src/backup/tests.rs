@@ -40,7 +40,7 @@ impl World {
             Fault::WorkerKilled => {}
         }
         if matches!(fault, Fault::PowerCut | Fault::WorkerKilled) {
-            self.workers.values_mut().for_each(|(_, _, end)| drop(end.get_or_insert(Reply::Interrupted)));
+            self.workers.values_mut().for_each(|(_, _, end)| _ = end.get_or_insert(Reply::Interrupted));
         }
     }
 
