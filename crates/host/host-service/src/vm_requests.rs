@@ -3,7 +3,7 @@
 use hafen_hypervisor::files::{definition, real, resolved};
 use hafen_hypervisor::{identify, images, overlays};
 use hafen_operations::hypervisor::{self as call, HypervisorFacts, ReportedVm};
-use hafen_vm_definition::{ChangeScope, Hypervisor, VmDefinition};
+use hafen_vm_definition::{Chain, ChangeScope, Hypervisor, VmDefinition};
 
 use crate::libvirt::{self, Libvirt};
 use crate::methods::Methods;
@@ -103,10 +103,14 @@ fn add_domains(methods: &mut Methods) {
 
 /// Has the hypervisor check and complete a definition, without showing it the user data of cloud-init.
 fn complete(vm: VmDefinition, is_strict: bool) -> Result<VmDefinition, String> {
-    let (public, user_data) = vm.split_user_data()?;
+    // The definitions that snapshots have saved can have user data too.
+    let (public, user_data) = vm.with_chain(&Chain::default())?.split_user_data()?;
     let completed = match is_xl(&vm) {
         true => xl::check(&public).map(|()| vm)?,
-        false => Libvirt::of(&vm)?.complete(&public, is_strict)?.joined_with_user_data(user_data)?,
+        false => {
+            let completed = Libvirt::of(&vm)?.complete(&public, is_strict)?;
+            completed.joined_with_user_data(user_data)?.with_chain(&vm.chain)?
+        }
     };
     // Invalid inputs would otherwise show only at the next start, which may be a failover.
     completed.cloud_init_volume()?;

@@ -154,7 +154,7 @@ impl Chain {
 
 impl VmDefinition {
     /// Returns this definition with other records, and the same disks.
-    pub(crate) fn with_chain(&self, chain: &Chain) -> Result<Self, String> {
+    pub fn with_chain(&self, chain: &Chain) -> Result<Self, String> {
         if self.chain == *chain {
             return Ok(self.clone());
         }

@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 use super::pci::controllers;
 use super::{ColdReason, DeviceEdit, EditError, HotPlug, Live, boot, find_card, find_drive};
 use crate::xl::{disk, list, option};
-use crate::{Card, DiskFormat, Drive, DriveKind, Hypervisor, ListedCard, ListedDrive, Mac, VmDefinition};
+use crate::{
+    Card, DiskFormat, Drive, DriveKind, Hypervisor, ListedCard, ListedDrive, Mac, Requirement, VmDefinition,
+};
 
 /// A [`DeviceEdit`] that is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
