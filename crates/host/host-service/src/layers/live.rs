@@ -86,6 +86,9 @@ fn writes(vm: &VmDefinition, path: &str) -> bool {
     vm.disks.iter().any(|disk| disk.source == path)
 }
 
+/// The state of the work on the domain, the disk's target there, and the bytes that are done with their total.
+type Observed = (layers::Domain, Option<String>, (u64, u64));
+
 struct Live<'a> {
     call: &'a AdvanceLayers,
     cluster: Cluster,
@@ -186,11 +189,7 @@ impl Live<'_> {
         refusal(outcome)
     }
 
-    /// Returns the state of the work on the domain, the disk's target there, and the progress.
-    fn observe(
-        &mut self,
-        work: Option<&Work>,
-    ) -> Result<(layers::Domain, Option<String>, (u64, u64)), String> {
+    fn observe(&mut self, work: Option<&Work>) -> Result<Observed, String> {
         let is_marked = self.client.until(deadline()).pivot_mark(&self.domain)?.is_some();
         let mut seen =
             layers::Domain { has_work: work.is_some(), job: BlockJob::Absent, is_switched: false, is_marked };

@@ -97,7 +97,7 @@ fn full_a_revert_brings_the_tpm_back() {
     if !hafen_test_support::require_program("swtpm") {
         return;
     }
-    let Some(w) = Writer::start("--disk 20M --tpm") else { return };
+    let Some(w) = Writer::start("--disk 20M --tpm on") else { return };
     let state = || {
         w.shell(&format!(
             "cat $(hafen vm show vm1 | grep -o '{}/vm1-tpm[^\"'\\'']*' | head -n 1) | sha256sum",
