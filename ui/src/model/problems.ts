@@ -87,6 +87,8 @@ export function actionOf(problem: Problem): Item | undefined {
   if (proposal) return { label: proposal.change === 'move' ? 'Migrate…' : 'Resume HA…', proposal };
   if (kind === 'paused' && resource && problem.condition === 'warn')
     return { label: 'Resume…', action: { kind: 'power', vm: resource, action: 'resume' } };
+  if (kind.startsWith('backup-'))
+    return { label: 'Open backups', href: resource ? toResource(resource, 'backups') : '/backups' };
   const fix = buttonFor(problem.remedy);
   if (fix && fix.href !== '/') return fix;
   if (resource) return { label: `Open ${resource}`, href: toResource(resource) };

@@ -96,7 +96,7 @@ pub(crate) struct ListQuery {
     vm: Option<String>,
 }
 
-/// What to back up now: `vms`, those with `tags`, `all`, those of a `schedule`, or with `cluster` the configuration.
+/// A request for backups of `vms`, those with `tags`, `all`, those of a `schedule`, or with `cluster` the configuration.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BackupRun {

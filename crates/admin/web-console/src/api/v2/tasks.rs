@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
+use hafen_operations::backups;
 use hafen_operations::images::of_subject;
 use hafen_operations::tasks::{FailureCause, LogLevel, Progress, Subject, Task, TaskId, Until};
 use serde::{Deserialize, Serialize};
@@ -111,7 +112,7 @@ impl From<Task> for TaskView {
         let hosts = task.subjects.iter().filter_map(host).collect();
         let mut resources: Vec<String> = task.subjects.into_iter().filter_map(resource).collect();
         let images = resources.iter().filter_map(|name| of_subject(name)).map(str::to_owned).collect();
-        resources.retain(|name| of_subject(name).is_none());
+        resources.retain(|name| of_subject(name).is_none() && !backups::is_subject(name));
         Self {
             id: task.id.to_string(),
             kind: task.kind.as_str(),

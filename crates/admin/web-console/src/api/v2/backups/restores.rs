@@ -61,7 +61,7 @@ pub(crate) struct TestRestoreOptions {
     timeout_seconds: Option<u64>,
 }
 
-/// What a restore of a backup needs.
+/// The disks and bridges that a restore of a backup needs.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct BackupDetails {
     disks: Vec<BackupDisk>,
