@@ -1,7 +1,7 @@
 //! The records of this host's backup jobs, and the way to end one.
 //!
 //! libvirt refuses to migrate, resize or snapshot a domain during its backup, and the backup of a stopped VM keeps storage open.
-//! So whoever needs either ends the backup first, and the backup's task runs it again. Otherwise a backup would hold up a drain.
+//! So an operation that needs either ends the backup first, and the backup's task runs it again. Otherwise a backup would hold up a drain.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -175,7 +175,7 @@ fn interrupt_all(is_meant: impl Fn(&Subject) -> bool, deadline: Deadline) {
     for (subject, record) in &jobs {
         let is_orphan = || record.lock(Duration::ZERO).is_ok_and(|lock| lock.is_some());
         deadline.poll(|| (!record.has(SUBJECT) || is_orphan()).then_some(()));
-        if subject.is_running && record.has(SUBJECT) {
+        if subject.is_running && record.has(SUBJECT) && !deadline.has_passed() {
             let _ = record.abort_libvirt_job(subject, deadline);
         }
     }
