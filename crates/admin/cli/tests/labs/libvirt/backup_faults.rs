@@ -200,14 +200,14 @@ fn full_a_failing_target_is_reported_and_harms_no_guest() {
     writer.add_target();
     let (repository, shared, run) = (writer.repository(), writer.shared(), "backup run vm1");
     writer.fill(POOL);
-    writer.fails_with_alert(run, "full");
+    writer.fails_with_alert(run, "the target is full");
     writer.free(POOL);
     assert_eq!(writer.backups(), []);
     writer.recovers();
 
     writer.shell(&format!("echo another >{shared}/new && cp -a {repository}/keys {shared}"));
     writer.restic(&format!("key passwd --new-password-file {shared}/new"));
-    writer.fails_with_alert(run, "password");
+    writer.fails_with_alert(run, "password is wrong");
     writer.shell(&format!("cp -a {shared}/keys {repository}"));
     writer.recovers();
 
@@ -246,7 +246,7 @@ fn full_an_unreachable_sftp_server_is_reported() {
     writer.add_target_at(&format!("sftp:root@host2:{}", writer.repository()));
     writer.back_up_and_check();
     writer.run("host2", "kill $(cat /run/sshd.pid)");
-    writer.fails_with_alert("backup run vm1", "reach");
+    writer.fails_with_alert("backup run vm1", "cannot be reached");
     writer.run("host2", &sshd);
     writer.recovers();
 }

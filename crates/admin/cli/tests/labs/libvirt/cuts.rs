@@ -1,4 +1,4 @@
-//! Cuts the host's power, kills the daemon and fills the pool at every step of the tasks that work on a VM's disks.
+//! Cuts the host's power, kills the daemon or its helper, and fills the pool at every step of the tasks that work on a VM's disks.
 //!
 //! A first run of a task finds its points, and checks the stored chain at each. Then the task runs again for each point and fault.
 //! `HAFEN_CUTS` is a regular expression that chooses among those runs by their names, such as `Power at after job end 1`.
@@ -34,6 +34,8 @@ enum Operation {
 enum Fault {
     Power,
     Daemon,
+    /// Kills the process that calls libvirt, which outlives a killed daemon.
+    Helper,
     FullPool,
 }
 
@@ -153,13 +155,14 @@ impl<'a> Run<'a> {
         is_held.then_some(relay)
     }
 
-    fn inject(&self, fault: Fault, relay: Relay) {
+    fn inject(&self, fault: Fault, mut relay: Relay) {
         let Self { writer, host, .. } = *self;
         match fault {
             Fault::Power => writer.lab.power().off(host).expect("off"),
             Fault::Daemon => {
                 assert_ne!(writer.lab.kill_processes(host, &["hafen", "daemon"]).expect("killed"), 0)
             }
+            Fault::Helper => relay.kill_caller(),
             Fault::FullPool => writer.fill(self.pool),
         }
         drop(relay);
@@ -196,6 +199,7 @@ impl<'a> Run<'a> {
             );
         }
         writer.check();
+        assert!(!writer.is_frozen());
         match self.operation {
             Operation::Create => assert_eq!(writer.snapshots().len(), usize::from(has_succeeded)),
             Operation::DeleteTop if has_succeeded => assert_eq!(writer.snapshots(), [""; 0]),
@@ -249,8 +253,9 @@ fn cut_at_every_point(operation: Operation) {
     let chosen =
         Regex::new(&std::env::var("HAFEN_CUTS").unwrap_or_default()).expect("a pattern in HAFEN_CUTS");
     let (points, mut cuts) = (walk(&writer, operation), 0);
-    for fault in [Fault::Power, Fault::Daemon, Fault::FullPool] {
-        for point in points.iter().filter(|point| chosen.is_match(&format!("{fault:?} at {point}"))) {
+    for fault in [Fault::Power, Fault::Daemon, Fault::Helper, Fault::FullPool] {
+        let points = points.iter().filter(|point| fault != Fault::Helper || !point.starts_with("step"));
+        for point in points.filter(|point| chosen.is_match(&format!("{fault:?} at {point}"))) {
             println!("{operation:?}: {fault:?} at {point}");
             let run = Run::prepare(&writer, operation);
             let relay = run.until_held(|reached| reached != point);

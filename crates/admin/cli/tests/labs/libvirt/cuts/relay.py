@@ -1,12 +1,14 @@
 """Runs on a host of a lab, in front of the sockets of libvirtd and of Hafen's daemon, and holds tasks at their steps.
 
-It prints the name of each point that a task reaches, and holds the task until it reads a line. After the end of its input it
-holds nothing. The real sockets have the suffix `.real` meanwhile, and the test renames them back.
+It prints the name of each point that a task reaches, and holds the task until it reads a line. The line `kill` also kills
+the caller. After the end of its input it holds nothing.
+The real sockets have the suffix `.real` meanwhile, and the test renames them back.
 """
 
 import json
 import os
 import re
+import signal
 import socket
 import struct
 import sys
@@ -31,26 +33,31 @@ CALLS = {
 turn, counts, states = threading.Lock(), Counter(), set()
 
 
-def hold(name):
+def pid_of(client):
+    return struct.unpack("3i", client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
+
+
+def hold(name, client):
     counts[name] += 1
     try:
         os.write(1, f"{name} {counts[name]}\n".encode())
     except BrokenPipeError:
         return
-    sys.stdin.readline()
+    if sys.stdin.readline() == "kill\n":
+        os.kill(pid_of(client), signal.SIGKILL)
+        raise ConnectionAbortedError
 
 
 def hold_new_step(client):
     """Each step connects to its own daemon. States that differ only in numbers are the same step, polling."""
-    pid = struct.unpack("3i", client.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0]
-    with open(f"/proc/{pid}/cmdline") as line:
+    with open(f"/proc/{pid_of(client)}/cmdline") as line:
         if "daemon" not in line.read().split("\0"):
             return
     with turn, open("/var/lib/hafen/tasks.json") as table:
         now = {re.sub(r"\d+", "", record["state"] or "") for record in json.load(table)["open"]}
         if now - states:
             states.update(now)
-            hold("step")
+            hold("step", client)
 
 
 def call_name(packet):
@@ -70,7 +77,7 @@ def copy_packets(source, target, pending, is_request):
             if is_request:
                 pending[serial] = name
             with turn:
-                hold(("before " if is_request else "after ") + name)
+                hold(("before " if is_request else "after ") + name, source if is_request else target)
         target.sendall(packet)
 
 

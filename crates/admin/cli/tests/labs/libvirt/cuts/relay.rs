@@ -38,6 +38,11 @@ impl Relay {
         self.releases.write_all(b"\n").expect("the relay runs");
     }
 
+    /// Kills the process whose call is held.
+    pub(super) fn kill_caller(&mut self) {
+        self.releases.write_all(b"kill\n").expect("the relay runs");
+    }
+
     /// Puts the real sockets back. A task that is held stays so until the relay is dropped.
     pub(super) fn remove(fixture: &Fixture, host: &str) {
         fixture.run(
