@@ -197,12 +197,16 @@ impl VmDefinition {
         for key in &changed {
             let own_key = defined.key_for(key, &earlier, &now);
             // The definition has the change already if the cluster has made it.
-            if defined.0.get(&own_key) != now.0.get(key) && !is_of_job(key) {
+            let is_stored = defined.0.get(&own_key) == now.0.get(key);
+            if !is_stored && !is_of_job(key) {
                 copy_part(&mut own, live.root(), key, &own_key);
                 is_changed = true;
             }
             let before = baseline.0.remove(key);
             baseline.0.extend(now.0.get(key).map(|state| (key.clone(), state.clone())));
+            // The chain accounts for a file that a job has replaced. A record of it would conflict with the user's next change.
+            let before =
+                before.filter(|old| !is_stored || !self.uses(old) && !self.chain.unused.contains(old));
             if let Some((old, new)) = before.zip(now.0.get(key)).filter(|_| key.starts_with("disk ")) {
                 log.note_replacement(&old, new, modified_ms(&old));
             }

@@ -72,7 +72,7 @@ fn running(started: &VmDefinition, now: &VmDefinition) -> VmDefinition {
 }
 
 fn followed(vm: &VmDefinition, live: &VmDefinition) -> VmDefinition {
-    vm.following(live, ChangeScope::Disks, |_| None).expect("followed").definition
+    vm.following(live, ChangeScope::Disks, |_| Some(1)).expect("followed").definition
 }
 
 #[test]
