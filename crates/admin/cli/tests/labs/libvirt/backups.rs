@@ -15,7 +15,7 @@ fn last_good(writer: &Writer, kind: &str) -> Option<u64> {
 fn a_vm_is_backed_up_and_restored_by_commands() {
     let Some(writer) = Writer::start("--disk 20M").inspect(Writer::add_fixed_data) else { return };
     let unmounted = "echo secret | hafen backup target add vault /no-such-mount/repository --password-file -";
-    writer.refuses("host1", unmounted, 1, &["root file system"]);
+    writer.refuses("host1", unmounted, 65, &["root file system"]);
     writer.add_target();
     assert!(!writer.hafen("backup target list --json").contains("lab-backup-password"));
 
