@@ -9,6 +9,7 @@ pub(crate) mod lifecycle;
 pub(crate) mod monitor;
 pub(crate) mod moves;
 pub(crate) mod power;
+pub(crate) mod snapshot;
 
 use clap::{Args, Subcommand};
 

@@ -13,7 +13,9 @@ mod list;
 mod monitor;
 mod moves;
 mod power;
+pub(super) mod restore;
 mod setup;
+mod snapshot;
 
 use std::process::ExitCode;
 

@@ -14,6 +14,7 @@ use hafen_vm_definition::VmDefinition;
 use serde::{Deserialize, Serialize};
 
 use super::disks::{NewDisks, named_files};
+use super::restore::RestoreTask;
 use super::template::refuse_during_clones;
 use super::trim::trimmed;
 use super::{PreparedChange, all_stored, refuse};
@@ -317,6 +318,8 @@ procedures!(
     CreateVm,
     /// Creates a VM with copies of another VM's disks.
     CloneVm,
+    /// Creates a VM from a backup.
+    RestoreVm,
     /// Imports VMs, changes a definition, or enlarges a disk.
     ChangeVm
 );
@@ -324,9 +327,22 @@ procedures!(
 impl Cluster {
     /// Submits a prepared change. With `awaits_start`, the task of a new VM ends only when the VM runs.
     pub fn submit_prepared(&mut self, change: PreparedChange, awaits_start: bool) -> Result<Task, Failure> {
+        if let Some(layers) = &change.layers {
+            return layers.submit(self);
+        }
         if let Some(devices) = &change.devices {
             let on_conflict = self.on_conflict(&[devices.vm()])?;
             return self.submit(devices, on_conflict);
+        }
+        match &change.restore {
+            Some(RestoreTask::InPlace(task)) => {
+                let on_conflict = self.on_conflict(&[task.vm.as_str()])?;
+                return self.submit(task.as_ref(), on_conflict);
+            }
+            Some(RestoreTask::NewVm) => {
+                return self.submit(&RestoreVm(VmWork::of(change, awaits_start)), OnConflict::Refuse);
+            }
+            None => {}
         }
         if let Some(steps) = change.import.clone() {
             return self

@@ -1,6 +1,6 @@
 //! Adds, changes and removes the disks, network cards and CDs of a VM, in its definition and while it runs.
 
-mod choice;
+pub(super) mod choice;
 mod definition;
 mod listing;
 mod task;
@@ -72,7 +72,7 @@ pub enum DeviceSpec {
 }
 
 /// The state of a VM, with its host if it runs.
-enum Place {
+pub(super) enum Place {
     Off,
     /// It starts, stops or migrates, or its state is unknown.
     Unsteady,
@@ -86,7 +86,7 @@ impl Place {
 }
 
 impl Cluster {
-    fn place_of(&mut self, vm: &str, defined: &VmDefinition) -> Result<Place, Failure> {
+    pub(super) fn place_of(&mut self, vm: &str, defined: &VmDefinition) -> Result<Place, Failure> {
         let status = self.running()?.brief_status()?;
         let Some(report) = status.resources.iter().find(|one| one.id == vm).filter(|_| status.quorate) else {
             return Ok(Place::Unsteady);

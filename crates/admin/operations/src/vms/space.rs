@@ -40,6 +40,8 @@ impl Demand {
         let size = file.mib.saturating_mul(1 << 20).max(source_bytes).min(1 << 62);
         let possible = match file.content {
             Content::EmptyQcow2 | Content::Converted { format: DiskFormat::Qcow2, .. } => qcow2_bytes(size),
+            Content::Layer { .. } => qcow2_bytes(size),
+            Content::Restored { format: DiskFormat::Qcow2, .. } => qcow2_bytes(size),
             Content::Exact { bytes, .. } => bytes,
             _ => size,
         };

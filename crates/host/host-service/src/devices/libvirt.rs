@@ -13,7 +13,7 @@ use super::{Backend, Step};
 use crate::deadline;
 
 /// libvirt has given up waiting for another job on the domain, which may be an earlier try of the same step.
-const ERROR_OPERATION_TIMEOUT: u32 = 68;
+pub(crate) const ERROR_OPERATION_TIMEOUT: u32 = 68;
 
 struct OfLibvirt {
     client: Client,

@@ -8,13 +8,12 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Document;
-use hafen_hypervisor::libvirt::QEMU_URI;
-use hafen_hypervisor::libvirt::client::blocks::PivotMark;
 use hafen_hypervisor::libvirt::client::{Client, Domain, XML_LIVE};
 use hafen_hypervisor::libvirt::freeze::{Quiesced, while_frozen};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
 use hafen_hypervisor::libvirt::wire::CallError;
+use hafen_hypervisor::libvirt::{QEMU_URI, apparmor};
 use hafen_hypervisor::{backup, device_lock};
 use hafen_operations::Cluster;
 use hafen_operations::hypervisor::{AdvanceLayers, LayerProgress};
@@ -56,7 +55,8 @@ fn try_advance(call: &AdvanceLayers) -> Result<LayerProgress, String> {
         return Err(absent());
     }
     let job = vm.chain.job.clone().filter(|job| job.task == call.task);
-    let mut live = Live { call, cluster, vm, client, domain, state };
+    let is_suspended = state == DomainState::Suspended && client.pivot_mark(&domain)?.is_none();
+    let mut live = Live { call, cluster, vm, client, domain, is_suspended };
     match job {
         Some(ref job @ ChainJob { kind: ChainJobKind::Create { ref snapshot }, .. }) => {
             live.switch(job, snapshot)
@@ -96,8 +96,8 @@ struct Live<'a> {
     vm: VmDefinition,
     client: Client,
     domain: Domain,
-    /// The state before the call.
-    state: DomainState,
+    /// Whether a user has paused the VM.
+    is_suspended: bool,
 }
 
 impl Live<'_> {
@@ -223,6 +223,11 @@ impl Live<'_> {
                     self.commit(|vm| done.recorded_in(vm))?;
                     (work, failure) = (None, None);
                 }
+                // With leases, libvirt could not resume it after the pivot.
+                (Action::Start | Action::Pivot, Some(work), _) if work.is_top && self.is_suspended => {
+                    failure =
+                        Some(format!("{} is paused. Resume or stop it, and try again", self.call.resource));
+                }
                 (Action::Start, Some(work), Some(target)) => {
                     return Ok(self
                         .start(work, target)?
@@ -256,6 +261,16 @@ impl Live<'_> {
         {
             return Ok(Some(why));
         }
+        if !work.is_move() {
+            // The merge also rewrites the header of the layer above.
+            let (layers, uuid) = (self.vm.layers(&work.target), self.running()?.uuid.unwrap_or_default());
+            let above = layers.iter().take_while(|layer| **layer != work.from).last();
+            let written =
+                Vec::from_iter(above.into_iter().chain([&work.to]).map(|layer| layer.path.as_str()));
+            if let Err(error) = apparmor::lift_denials(&uuid, &written) {
+                return Ok(Some(format!("the VM's AppArmor rules cannot be changed ({error})")));
+            }
+        }
         let (client, domain) = (self.client.until(deadline()), &self.domain);
         refusal(match work.is_move() {
             true => client.begin_copy(domain, target, &work.to),
@@ -269,25 +284,15 @@ impl Live<'_> {
             return Err("the cluster has no quorum".to_owned());
         }
         let (client, domain) = (self.client.until(deadline()), &self.domain);
-        let was_suspended = client
-            .pivot_mark(domain)?
-            .map_or(self.state == DomainState::Suspended, |mark| mark.was_suspended);
-        let paused = client.pause_for_pivot(domain, &PivotMark { to: work.to.path.clone(), was_suspended });
-        refusal(paused.and_then(|()| client.pivot(domain, target)))
+        refusal(client.pause_for_pivot(domain, &work.to.path).and_then(|()| client.pivot(domain, target)))
     }
 
     fn resume(&mut self) -> Result<(), String> {
-        let Some(mark) = self.client.pivot_mark(&self.domain)? else { return Ok(()) };
-        if writes(&self.running()?, &mark.to) && !writes(&self.vm, &mark.to) {
-            return Err(format!(
-                "the VM stays paused, because its stored definition does not name {}",
-                mark.to
-            ));
+        let Some(to) = self.client.pivot_mark(&self.domain)? else { return Ok(()) };
+        let has_pivoted = writes(&self.running()?, &to);
+        if has_pivoted && !writes(&self.vm, &to) {
+            return Err(format!("the VM stays paused, because its stored definition does not name {to}"));
         }
-        let is_running = self.client.state(&self.domain)?.map(DomainState::of) == Some(DomainState::Running);
-        if !mark.was_suspended && !is_running {
-            self.client.resume(&self.domain)?;
-        }
-        Ok(self.client.remove_pivot_mark(&self.domain)?)
+        Ok(self.client.resume_after_pivot(&self.domain, has_pivoted)?)
     }
 }

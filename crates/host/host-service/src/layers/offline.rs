@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 
 use hafen_hypervisor::{backup, device_lock, program};
 use hafen_operations::hypervisor::{AdvanceLayersOffline, LayerProgress};
+use hafen_storage::volumes::{self, LockMode, named};
 use hafen_sys::{Capture, CommandHooks, Deadline, Runner, Signal};
 use hafen_vm_config::virtual_machine;
 use hafen_vm_definition::{Layer, VmDefinition};
@@ -21,7 +22,6 @@ use serde_json::{Value, json};
 
 use super::{Work, connect, has_quorum, measure, stored};
 use crate::deadline;
-use crate::volumes::ActivationGuard;
 
 /// Makes `hafen hypervisor` the worker for the call in its value.
 pub(crate) const WORKER_VARIABLE: &str = "HAFEN_LAYER_JOB";
@@ -153,10 +153,26 @@ fn try_work(call: &AdvanceLayersOffline) -> Result<Option<()>, String> {
             !is_current() || work.lack_of_space().is_some()
         }
     };
-    let written = match is_current() {
-        true => write(&work, &vm.layers(&work.target), &folder(call).join(PROGRESS), &must_end),
-        false => Ok(None),
+    if !is_current() {
+        return Ok(None);
+    }
+    // As the VM's own volumes, they can be released for a start on another host, even if this process is killed.
+    let layers = vm.layers(&work.target);
+    let needed = Vec::from_iter(
+        layers.iter().chain(work.is_move().then_some(&work.to)).filter_map(|one| named(&one.path)),
+    );
+    let activated = if needed.is_empty() {
+        Ok(())
+    } else {
+        volumes::activate(&call.resource, &needed, LockMode::Exclusive)
     };
+    let written = activated
+        .map_err(|error| format!("the volumes cannot be activated ({error})"))
+        .and_then(|()| write(&work, &layers, &folder(call).join(PROGRESS), &must_end));
+    if !needed.is_empty() {
+        // The next start releases what stays active.
+        let _ = volumes::release(&call.resource, &[]);
+    }
     match written {
         Ok(Some(())) => {}
         // A start takes the images' locks.
@@ -181,8 +197,6 @@ fn write(
     progress: &Path,
     must_end: &dyn Fn() -> bool,
 ) -> Result<Option<()>, String> {
-    let paths = layers.iter().chain(work.is_move().then_some(&work.to));
-    let _active = paths.map(|layer| ActivationGuard::of(&layer.path)).collect::<Result<Vec<_>, _>>()?;
     work.lack_of_space().map_or(Ok(()), Err)?;
     let runner = Runner { stderr: Capture::Pipe(ERROR_BYTES_MAXIMUM), ..Runner::default() };
     for (words, path) in commands(work, layers) {

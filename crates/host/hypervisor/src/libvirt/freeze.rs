@@ -3,6 +3,7 @@
 //! A guest that stays frozen looks alive and serves nobody. So a second process, the guard, starts before the freeze. It thaws the
 //! guest unless the caller reports in time that it has done so. The caller's death closes the guard's input, which needs no daemon.
 
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{ChildStdin, Command, Stdio};
@@ -29,7 +30,7 @@ const SYNC_TIME: Duration = Duration::from_secs(10);
 const FROZEN_MAXIMUM: Duration = Duration::from_secs(60);
 /// How long the guard tries, as while libvirtd is down.
 const GUARD_TIMEOUT: Duration = Duration::from_secs(3600);
-const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The guard thaws this many times, since a dead caller's freeze may still be on its way.
 const GUARD_THAWS: u32 = 3;
 
@@ -56,11 +57,23 @@ fn file_systems(reply: &str) -> Option<u64> {
     serde_json::from_str::<serde_json::Value>(reply).ok()?.get("return")?.as_u64()
 }
 
+/// Takes the lock that a domain's guard holds.
+fn guard_lock(name: &str, deadline: Deadline) -> io::Result<Option<File>> {
+    crate::device_lock::lock(&format!("frozen:{name}"), deadline)
+}
+
+/// Waits for a domain's guard, if it has one. After a migration, the guard could not thaw the guest any more.
+pub fn await_thaw(name: &str, deadline: Deadline) {
+    let _ = guard_lock(name, deadline.at_most(Duration::from_secs(FREEZE_SECONDS.into()) + SYNC_TIME));
+}
+
 /// Returns the guard's input. A byte on it dismisses the guard.
 fn start_guard(identity: &DomainIdentity) -> io::Result<ChildStdin> {
+    let lock = guard_lock(&identity.name, Deadline::after(SYNC_TIME))?;
+    let lock = lock.ok_or_else(|| io::Error::other("an earlier freeze has not ended"))?;
     let mut command = Command::new("/proc/self/exe");
     command.arg0("hafen").arg("hypervisor").env_clear().env(GUARD_VARIABLE, serde_json::to_string(identity)?);
-    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+    command.stdin(Stdio::piped()).stdout(lock).stderr(Stdio::null());
     let mut child = command.new_session().spawn()?;
     let input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
     thread::spawn(move || child.wait());
@@ -82,7 +95,7 @@ pub fn while_frozen<T>(
     }
     let mut guard = match start_guard(&identity) {
         Ok(guard) => guard,
-        Err(error) => return (act(client), Quiesced::Failed(format!("cannot start a process: {error}"))),
+        Err(error) => return (act(client), Quiesced::Failed(error.to_string())),
     };
     let frozen = ask(client, domain, "guest-fsfreeze-freeze", FREEZE_SECONDS);
     let value = act(client);

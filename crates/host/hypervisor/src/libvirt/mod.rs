@@ -1,8 +1,10 @@
 //! libvirt: a client of libvirtd, and ways to inspect and stop a domain while libvirtd is down.
 
+pub mod apparmor;
 pub mod client;
 pub mod disks;
 pub mod foreign;
+pub mod freeze;
 pub mod guest;
 pub mod identity;
 pub mod qemu;

@@ -38,6 +38,8 @@ const REPORT_RESERVE: Duration = Duration::from_secs(5);
 const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 /// The time that the probes get to notice the storage trouble behind an I/O error.
 const PROBE_WAIT: Duration = Duration::from_secs(6);
+/// The longest wait of a stop for the end of a disk's move or merge.
+const PIVOT_WAIT: Duration = Duration::from_secs(3);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
@@ -112,6 +114,11 @@ pub(super) fn stop(vm: &mut VmContext) -> Result<(), AgentError> {
     let latest = Deadline::after(left.saturating_sub(force));
     vm.deadline = Deadline::after(left.saturating_sub(report));
     let mut status = vm.probe()?;
+    // A guest that is paused for a pivot is about to resume, and can then shut down.
+    if status.state == DomainState::Suspended {
+        drop(hafen_hypervisor::device_lock::lock(&vm.parameters.resource, latest.at_most(PIVOT_WAIT)));
+        status = vm.probe()?;
+    }
     // A guest that hangs would only make the stop wait for its timeout.
     let fault = verdicts::restart(&vm.parameters.resource, || vm.run(&status));
     let is_silent = fault == Some(GuestFault::QemuSilent);

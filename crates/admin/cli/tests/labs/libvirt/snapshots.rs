@@ -93,6 +93,30 @@ fn snapshots_and_disk_moves_keep_every_write() {
 }
 
 #[test]
+fn full_a_guest_resumes_with_its_leases_after_a_pivot() {
+    let Some(w) = Writer::without_vm(256) else { return };
+    w.shell(&format!("mkdir -p {0}/leases && hafen vm setup --leases {0}/leases", w.shared()));
+    w.create_vm("--disk 20M --disk 20M");
+    let commands = [
+        format!("disk move vm1 vda {}", w.pool(1)),
+        "snapshot create vm1 a".to_owned(),
+        "snapshot delete vm1 a".to_owned(),
+    ];
+    for command in commands {
+        w.hafen(&format!("vm {command}"));
+        w.check();
+        assert!(!w.try_run(w.host(), "hafen check").contains("holds no lease"), "{command}");
+    }
+    w.migrate();
+    w.hafen("vm pause vm1");
+    let refused = w.try_run("host1", &format!("hafen vm disk move vm1 vda {}", w.pool(0)));
+    assert!(refused.contains("vm1 is paused"), "{refused}");
+    w.hafen("vm resume vm1");
+    w.check();
+    assert_eq!((files_in(&w, 0), files_in(&w, 1), w.boots()), (1, 1, 1));
+}
+
+#[test]
 fn full_a_revert_brings_the_tpm_back() {
     if !hafen_test_support::require_program("swtpm") {
         return;

@@ -8,13 +8,17 @@ use hafen_operations::{DiskSpec, parse_disk_mib};
 use hafen_vm_definition::{Bus, Card, CardModel, DiskFormat, Mac, parse_switch};
 
 use super::create::disk;
+use super::snapshot::{LayerOptions, SnapshotCommand};
 use super::{NewDisks, PreviewOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeviceCommand {
-    /// List, add, import, change and remove the disks of a virtual machine
+    /// List, add, import, change, move and remove the disks of a virtual machine
     #[command(subcommand)]
     Disk(DiskCommand),
+    /// Create, list and delete the snapshots of a virtual machine, and go back to one
+    #[command(subcommand)]
+    Snapshot(SnapshotCommand),
     /// List, add, change and remove the network cards of a virtual machine
     #[command(subcommand)]
     Nic(NicCommand),
@@ -30,7 +34,10 @@ impl DeviceCommand {
     pub(crate) fn changes_anything(&self) -> bool {
         !matches!(
             self,
-            Self::Disk(DiskCommand::List(_)) | Self::Nic(NicCommand::List(_)) | Self::Cd(CdCommand::List(_))
+            Self::Disk(DiskCommand::List(_))
+                | Self::Snapshot(SnapshotCommand::List(_))
+                | Self::Nic(NicCommand::List(_))
+                | Self::Cd(CdCommand::List(_))
         )
     }
 }
@@ -130,6 +137,20 @@ pub(crate) enum DiskCommand {
         size: Option<u64>,
         #[command(flatten)]
         how: PreviewOptions,
+    },
+    /// Move a disk to another pool, and delete the old copy. The VM may run meanwhile
+    #[command(
+        after_help = "Examples:\n  hafen vm disk move web vda san\n  hafen vm disk move web vda /srv/vms"
+    )]
+    Move {
+        /// Name of the VM
+        vm: String,
+        /// Name of the disk, such as vdb, or its path
+        disk: String,
+        /// Name of a pool, or a folder that all hosts share
+        pool: String,
+        #[command(flatten)]
+        how: LayerOptions,
     },
     /// Remove a disk, once the guest has released it. Its data stays unless you give --delete
     Remove {

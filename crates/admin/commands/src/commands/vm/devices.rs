@@ -16,6 +16,7 @@ use crate::commands::table::fitted;
 pub(super) fn run(command: DeviceCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
     match command {
         DeviceCommand::Disk(command) => disk(command, connection),
+        DeviceCommand::Snapshot(command) => super::snapshot::run(command, connection),
         DeviceCommand::Nic(command) => nic(command, connection),
         DeviceCommand::Cd(command) => cd(command, connection),
         DeviceCommand::Tpm(command) => tpm(command, connection),
@@ -88,6 +89,9 @@ fn disk(command: DiskCommand, connection: &ConnectionOptions) -> anyhow::Result<
         DiskCommand::Set { vm, disk, bus, discard, boot_order, how, size: None } => {
             let change = DriveChange { bus, discard, boot_order, ..DriveChange::default() };
             apply(&vm, "disk set", &DeviceSpec::SetDrive { kind, drive: disk, change }, &how, connection)
+        }
+        DiskCommand::Move { vm, disk, pool, how } => {
+            super::snapshot::move_disk(&vm, (disk, pool), how, connection)
         }
         DiskCommand::Remove { vm, disk, delete, how } => apply(
             &vm,

@@ -12,7 +12,7 @@ pub(super) fn noun(kind: DriveKind) -> &'static str {
 }
 
 /// Finds a drive in the first of these definitions that has it.
-pub(super) fn find_drive<'d>(
+pub(in crate::vms) fn find_drive<'d>(
     vm: &str,
     definitions: impl Iterator<Item = &'d VmDefinition>,
     kind: DriveKind,

@@ -1,11 +1,15 @@
 //! The libvirt calls that change the layers of a running domain's disks.
 
+use std::time::Duration;
+
 use hafen_cib::xml::escaped_value;
+use hafen_sys::Deadline;
 use hafen_vm_definition::Layer;
 
 use super::{
     ABORT_BLOCK_JOB, AFFECT_LIVE, Client, Domain, ERROR_NO_METADATA, GET_METADATA, METADATA_ELEMENT, unless,
 };
+use crate::libvirt::state::DomainState;
 use crate::libvirt::wire::CallError;
 
 const CREATE_SNAPSHOT: u32 = 185;
@@ -21,17 +25,12 @@ const COPY_FLAGS: u32 = 2 | 4;
 const ABORT_PIVOT: u32 = 2;
 const NO_SPEED_LIMIT: u64 = 0;
 
-/// The namespace of the [`PivotMark`] in a domain's live metadata.
+/// The namespace of the mark in the live metadata of a domain that the cluster has paused for a pivot. The mark ends with the
+/// domain, and follows a migration.
 const PIVOT_NAMESPACE: &str = "urn:hafen:pivot:1";
-
-/// Shows that the cluster has paused a guest to switch a disk to another file. It ends with the domain, and follows a migration.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PivotMark {
-    /// The disk's file after the switch.
-    pub to: String,
-    /// Whether a user had paused the VM before, so that it stays paused.
-    pub was_suspended: bool,
-}
+const ERROR_RESOURCE_BUSY: u32 = 87;
+/// How long libvirt may take to notice that QEMU runs.
+const RUN_WAIT: Duration = Duration::from_secs(5);
 
 /// Returns a `<disk>` for a layer, with further attributes and children.
 fn disk_xml(layer: &Layer, attributes: &str, children: &str) -> String {
@@ -92,26 +91,47 @@ impl Client {
         self.0.call(ABORT_BLOCK_JOB, domain.arguments().text(disk).number(ABORT_PIVOT)).map(drop)
     }
 
-    pub fn pivot_mark(&mut self, domain: &Domain) -> Result<Option<PivotMark>, CallError> {
+    /// Returns the file that a disk is switched to, if the guest may be paused for that.
+    pub fn pivot_mark(&mut self, domain: &Domain) -> Result<Option<String>, CallError> {
         let arguments =
             domain.arguments().number(METADATA_ELEMENT).optional(Some(PIVOT_NAMESPACE)).number(AFFECT_LIVE);
         let Some(mut reply) = unless(self.0.call(GET_METADATA, arguments), &[ERROR_NO_METADATA])? else {
             return Ok(None);
         };
         let document = hafen_cib::Document::parse(&reply.text()?).map_err(|_| CallError::Garbled)?;
-        let mark = document.root();
-        let to = mark.attribute("to").ok_or(CallError::Garbled)?.to_owned();
-        Ok(Some(PivotMark { to, was_suspended: mark.attribute("suspended") == Some("true") }))
+        Ok(Some(document.root().attribute("to").ok_or(CallError::Garbled)?.to_owned()))
     }
 
     /// Marks a domain, and then pauses it.
-    pub fn pause_for_pivot(&mut self, domain: &Domain, mark: &PivotMark) -> Result<(), CallError> {
-        let xml = format!(r#"<pivot to="{}" suspended="{}"/>"#, escaped_value(&mark.to), mark.was_suspended);
+    pub fn pause_for_pivot(&mut self, domain: &Domain, to: &str) -> Result<(), CallError> {
+        let xml = format!(r#"<pivot to="{}"/>"#, escaped_value(to));
         self.set_metadata_of(domain, PIVOT_NAMESPACE, Some(&xml))?;
         self.suspend(domain)
     }
 
-    pub fn remove_pivot_mark(&mut self, domain: &Domain) -> Result<(), CallError> {
+    fn runs(&mut self, domain: &Domain) -> Result<bool, CallError> {
+        Ok(self.state(domain)?.map(DomainState::of) == Some(DomainState::Running))
+    }
+
+    /// Resumes a domain, and then removes its mark.
+    ///
+    /// With virtlockd, the domain still holds the lease that its job took on the new file, and libvirt fails to take that again.
+    /// So QEMU itself resumes. A further pause then releases that lease, and libvirt takes those of all disks.
+    pub fn resume_after_pivot(&mut self, domain: &Domain, has_pivoted: bool) -> Result<(), CallError> {
+        let outcome = if self.runs(domain)? { None } else { Some(self.resume(domain)) };
+        let may_lack_leases = match outcome {
+            None => has_pivoted,
+            Some(Err(CallError::Refused { code: ERROR_RESOURCE_BUSY, .. })) if has_pivoted => {
+                self.monitor_command(domain, "cont", &serde_json::json!({}))?;
+                Deadline::after(RUN_WAIT).poll(|| self.runs(domain).unwrap_or(true).then_some(()));
+                true
+            }
+            Some(outcome) => outcome.map(|()| false)?,
+        };
+        if may_lack_leases {
+            self.suspend(domain)?;
+            self.resume(domain)?;
+        }
         self.set_metadata_of(domain, PIVOT_NAMESPACE, None)
     }
 }
