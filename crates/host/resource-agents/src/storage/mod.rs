@@ -9,6 +9,7 @@ mod initiator;
 pub(crate) mod proof;
 pub(crate) mod replicas;
 pub(crate) mod target;
+mod workers;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -165,7 +166,7 @@ fn act(name: &str, action: &str) -> Result<OcfCode, AgentError> {
         }
         ("initiator", "start") => initiator::start(&tools, &target::iqn(variable)?)?,
         ("initiator", "stop") => target::iqn(variable).iter().for_each(|iqn| initiator::stop(iqn)),
-        ("replicas", "start" | "stop" | "monitor") => return replicas::act(action, variable),
+        ("replicas", "start" | "stop" | "monitor") => return replicas::act(action, tools.0, variable),
         ("replicas", "validate-all") => drop(replicas::read(variable)?),
         ("pool", "validate-all") => drop(group(variable)?),
         (_, "validate-all") => {}
@@ -363,8 +364,12 @@ impl Tools {
 
     fn stop_pool(&self, group: &str) -> Result<(), AgentError> {
         if is_started(group)? {
-            self.run(&format!("vgchange --activate n {group}"))?;
-            self.run(&format!("vgchange --lock-stop {group}"))?;
+            // Without the marker, no task activates another volume here.
+            let _ = fs::remove_file(mark(group));
+            workers::stop_pool(&Path::new("/dev").join(group), self.0, || {
+                self.run(&format!("vgchange --activate n {group}"))?;
+                self.run(&format!("vgchange --lock-stop {group}")).map(drop)
+            })?;
             self.until("the lockspace is still in use", || is_started(group) == Ok(false))?;
         }
         Ok(())

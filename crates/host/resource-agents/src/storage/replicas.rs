@@ -4,11 +4,14 @@
 //! `fence-peer`, which reports the peer as outdated only if the cluster lets this host continue. Otherwise the copies would
 //! diverge, and one side's writes would be lost.
 
+use std::path::Path;
+
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_site_config::drbd::Mirror;
 use hafen_storage::drbd;
 use hafen_storage::drbd::pool::Pool;
 use hafen_storage::volumes::is_name;
+use hafen_sys::Deadline;
 use hafen_system::{Host, HostError, Paths};
 
 use crate::description::{ParameterMetadata, parameter};
@@ -68,7 +71,11 @@ pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Pool, Ag
     })
 }
 
-pub(super) fn act(action: &str, variable: impl Fn(&str) -> Option<String>) -> Result<OcfCode, AgentError> {
+pub(super) fn act(
+    action: &str,
+    deadline: Deadline,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<OcfCode, AgentError> {
     let (started, failed) =
         (variable("OCF_RESKEY_pool").and_then(|name| Pool::started(&name)), |error: HostError| {
             AgentError::generic(error.to_string())
@@ -77,7 +84,10 @@ pub(super) fn act(action: &str, variable: impl Fn(&str) -> Option<String>) -> Re
         ("start", _) => {
             super::Tools::needs("drbdadm", "drbd-utils").and(read(variable))?.start().map_err(failed)?
         }
-        ("stop", Some(pool)) => pool.stop().map_err(failed)?,
+        ("stop", Some(pool)) => {
+            let folder = Path::new("/dev/hafen").join(&pool.name);
+            super::workers::stop_pool(&folder, deadline, || pool.stop()).map_err(failed)?;
+        }
         ("monitor", None) => return Ok(OcfCode::NotRunning),
         // The VMs must not be restarted because of this.
         ("monitor", Some(pool)) => pool.tidy().unwrap_or_else(|error| eprintln!("WARNING: {error}")),
