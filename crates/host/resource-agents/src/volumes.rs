@@ -59,12 +59,13 @@ pub(crate) fn with_volumes(
     // A backup may hold the lock, and another may begin until the agent has it. Only a migration must wait for its end.
     let end_backup = |wait| backup::interrupt_resource(&resource, deadline.at_most(wait));
     end_backup(Duration::ZERO);
-    // The action goes on without the lock: a hot-plug that hangs must not keep the VM from starting or leaving.
-    let _no_hot_plug = matches!(action, "start" | "migrate_to")
-        .then(|| device_lock::lock(&resource, deadline.at_most(HOT_PLUG_WAIT.min(operation.timeout / 6))));
+    // A job's worker holds the lock until it sees the start.
     if action == "start" {
         chain::begin_start(&resource, deadline)?;
     }
+    // The action goes on without the lock: a hot-plug that hangs must not keep the VM from starting or leaving.
+    let _no_hot_plug = matches!(action, "start" | "migrate_to")
+        .then(|| device_lock::lock(&resource, deadline.at_most(HOT_PLUG_WAIT.min(operation.timeout / 6))));
     if action == "migrate_to" {
         end_backup(operation.timeout / 6);
     }
