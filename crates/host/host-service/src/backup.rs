@@ -57,6 +57,8 @@ const ORDER: &str = "order.json";
 /// Is written at each call for the job.
 const POLLED: &str = "polled";
 const PROGRESS: &str = "progress.json";
+/// Holds a number that changes while the worker advances, also over pieces that it need not read.
+const ACTIVITY: &str = "activity";
 /// Holds a [`JobResult`].
 const RESULT: &str = "result.json";
 

@@ -6,6 +6,8 @@ use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
@@ -25,6 +27,9 @@ use crate::files::Transfer;
 const CACHE_TIME: Duration = Duration::from_secs(3600);
 const NOT_FOUND: i32 = Errno::NOENT.raw_os_error();
 const UNREADABLE: i32 = Errno::IO.raw_os_error();
+
+/// The number of names that restic has looked up.
+pub(super) static LOOKUPS: AtomicU64 = AtomicU64::new(0);
 
 /// A file or folder. The first number is that of an item.
 #[derive(Clone, Copy)]
@@ -163,6 +168,7 @@ struct Server {
 
 impl Filesystem for Server {
     fn lookup(&mut self, _: &Request<'_>, parent: u64, name: &OsStr, reply: ReplyEntry) {
+        LOOKUPS.fetch_add(1, Relaxed);
         match name
             .to_str()
             .and_then(|name| self.tree.find(Node::of(parent), name))

@@ -133,7 +133,8 @@ impl<'a> Backup<'a> {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Outcome<Summary> {
         let tags = catalog::tags(kind, &self.listed);
-        let parent = parent.map_or_else(|| "--force".to_owned(), |parent| format!("--parent={parent}"));
+        // Only for a prefix does each release of restic report a missing snapshot as such.
+        let parent = parent.map_or_else(|| "--force".to_owned(), |parent| format!("--parent={parent:.16}"));
         let limit = format!(
             "--limit-upload={}",
             self.order.limit_bytes_per_second.map_or(0, |limit| limit.div_ceil(1024))

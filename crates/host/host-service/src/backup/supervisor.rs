@@ -14,12 +14,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_hypervisor::backup::{Record, STOP, SUBJECT, Subject};
-use hafen_operations::hypervisor::{BACKUP_JOB_ABANDONED_AFTER, BackupError, BackupErrorKind, BytesWritten};
+use hafen_operations::hypervisor::{BACKUP_JOB_ABANDONED_AFTER, BackupError, BackupErrorKind};
 use hafen_sys::{CommandHooks, Deadline, Namespaces, PidFd, Signal};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::{
-    JobResult, ORDER, Outcome, POLLED, PROGRESS, RESULT, SCRATCH_DIR, WORKER_VARIABLE, age, interrupted,
+    ACTIVITY, JobResult, ORDER, Outcome, POLLED, RESULT, SCRATCH_DIR, WORKER_VARIABLE, age, interrupted,
     job_process, scratch_folder, work_folder,
 };
 
@@ -27,7 +27,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(50);
 const SCRATCH_PERCENT_MAXIMUM: u64 = 80;
 /// The start of a scratch file is kept, because it has the header and the first tables.
 const SCRATCH_HEAD_BYTES: u64 = 1 << 20;
-/// A backup of a VM ends when it has read nothing for this long.
+/// A backup of a VM ends when it has not advanced for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1800);
 const LIBVIRT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that restic gets to remove its lock.
@@ -121,7 +121,7 @@ fn watch(record: &Record, worker: &Child, subject: Option<&Subject>) -> Outcome<
         if subject.is_running {
             must_have_scratch_room()?;
         }
-        let now = record.load::<BytesWritten>(PROGRESS).unwrap_or_default().done;
+        let now = record.load::<u64>(ACTIVITY).unwrap_or(0);
         if now != done {
             (done, advanced) = (now, Instant::now());
         } else if advanced.elapsed() > STALL_TIMEOUT {

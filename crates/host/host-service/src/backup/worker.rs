@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,10 +15,12 @@ use hafen_system::disk::sha256_hex;
 use hafen_vm_definition::VmDefinition;
 use rustix::mount::{MountPropagationFlags, mount_change};
 
+use super::mount::LOOKUPS;
 use super::restic::Restic;
 use super::store::Backup;
 use super::{
-    CACHE_DIR, JobResult, ORDER, Order, Outcome, PROGRESS, RESULT, catalog, running, stopped, work_folder,
+    ACTIVITY, CACHE_DIR, JobResult, ORDER, Order, Outcome, PROGRESS, RESULT, catalog, running, stopped,
+    work_folder,
 };
 use crate::files::Transfer;
 
@@ -56,6 +59,7 @@ fn report_progress(record: Record, transfer: Arc<Transfer>) {
             let (done, total) = transfer.bytes();
             let per_second = (done as f64 / began.elapsed().as_secs_f64()) as u64;
             let _ = record.save(PROGRESS, &BytesWritten { done, total, per_second });
+            let _ = record.save(ACTIVITY, &(done + LOOKUPS.load(Relaxed)));
         }
     });
 }
