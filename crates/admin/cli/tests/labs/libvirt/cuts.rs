@@ -1,7 +1,7 @@
 //! Cuts the host's power, kills the daemon or its helper, and fills the pool at every step of the tasks that work on a VM's disks.
 //!
 //! A first run of a task finds its points, and checks the stored chain at each. Then the task runs again for each point and fault.
-//! `HAFEN_CUTS` is a regular expression that chooses among those runs by their names, such as `Power at after job end 1`.
+//! `HAFEN_CUTS` is a regular expression that chooses among those runs by their names, such as `Move: Power at after job end 1`.
 
 mod relay;
 
@@ -68,7 +68,7 @@ impl Writer {
     }
 
     fn pool_of_disk(&self) -> usize {
-        self.hafen("vm show vm1").contains(&self.pool(1)).into()
+        self.stored_chains()[0].to_string().contains(&self.pool(1)).into()
     }
 
     /// Deletes all snapshots, and waits until the disk is the only file in the pools.
@@ -255,7 +255,7 @@ fn cut_at_every_point(operation: Operation) {
     let (points, mut cuts) = (walk(&writer, operation), 0);
     for fault in [Fault::Power, Fault::Daemon, Fault::Helper, Fault::FullPool] {
         let points = points.iter().filter(|point| fault != Fault::Helper || !point.starts_with("step"));
-        for point in points.filter(|point| chosen.is_match(&format!("{fault:?} at {point}"))) {
+        for point in points.filter(|point| chosen.is_match(&format!("{operation:?}: {fault:?} at {point}"))) {
             println!("{operation:?}: {fault:?} at {point}");
             let run = Run::prepare(&writer, operation);
             let relay = run.until_held(|reached| reached != point);
@@ -325,13 +325,12 @@ fn full_no_undo_and_no_load_brings_an_old_chain_back() {
     for command in commands.into_iter().chain([format!("disk move vm1 vdb {pool}").as_str()]) {
         writer.hafen(&format!("config show >{old} && hafen vm {command} --yes --wait"));
         writer.check();
-        let chain = || writer.hafen("vm show vm1 | grep -o '<source file=[^>]*>'");
-        let before = chain();
+        let before = writer.stored_chains();
         for back in ["config undo --yes".to_owned(), format!("config load --force --yes {old}")] {
             let output = writer.try_run("host1", &format!("hafen {back}"));
             println!("{command}, then {back}: {output}");
             assert!(!output.ends_with("exit 0") && output.contains("vm1"), "{output}");
-            assert_eq!(chain(), before);
+            assert_eq!(writer.stored_chains(), before);
         }
         writer.migrate();
         writer.fail_over();

@@ -265,12 +265,15 @@ impl Writer {
         last
     }
 
+    pub(super) fn stored_chains(&self) -> Vec<Value> {
+        chains_in(&self.hafen("vm show vm1"))
+    }
+
     /// Asserts that the chains of the stored definition have all blocks that are acknowledged now.
     #[track_caller]
     pub(super) fn check_stored_chains(&self) {
-        let (acked, xml) = (self.acked(), self.hafen("vm show vm1"));
-        let chains = chains_in(&xml);
-        assert!(!chains.is_empty(), "{xml}");
+        let (acked, chains) = (self.acked(), self.stored_chains());
+        assert!(!chains.is_empty(), "vm1 has no disk");
         for chain in chains {
             let missing = missing_blocks(&self.read_ring(&chain), acked);
             assert_eq!(missing, [0; 0], "LOST WRITES: blocks up to {acked} are missing in {chain}");
@@ -342,7 +345,7 @@ impl Drop for Writer {
         }
         println!("boots: {:?}\nlast line: {:?}", self.lines_with("START"), self.last_line());
         for host in self.hosts().filter(|host| self.lab.power().is_on(host).unwrap_or(false)).take(1) {
-            let tasks = "hafen task list; hafen task show $(hafen task list --json | grep -o -m 1 '[0-9a-f]\\{8\\}' | head -n 1)";
+            let tasks = "hafen task list; hafen task show $(hafen task list | grep -o '^[0-9a-f]\\{8\\}' | tail -n 1)";
             println!(
                 "{}",
                 self.try_run(host, &format!("{tasks}; ls -lA {}/pool*", self.pools.path().display()))
