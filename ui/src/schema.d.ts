@@ -174,6 +174,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/backups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the targets, schedules and jobs for the console's pages. */
+        get: operations["backup_overview"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/balance": {
         parameters: {
             query?: never;
@@ -1543,6 +1560,161 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v2/backup-schedules": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the schedules. */
+        get: operations["list_backup_schedules"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-schedules/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Adds or changes a schedule. */
+        put: operations["put_backup_schedule"];
+        post?: never;
+        /** Removes a schedule. Its backups stay. */
+        delete: operations["delete_backup_schedule"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-status": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the last good backup of each VM, and the results of the other jobs. No repository is read. */
+        get: operations["backup_status"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the backup targets. */
+        get: operations["list_backup_targets"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Adds or changes a target. Its repository is opened first, or created. */
+        put: operations["put_backup_target"];
+        post?: never;
+        /** Removes a target that no schedule uses. Its repository stays. */
+        delete: operations["delete_backup_target"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}/backups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the complete backups in a target. It reads the repository, which can take half a minute. */
+        get: operations["list_backups"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}/backups/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the disks and bridges of a backup. It reads the repository. */
+        get: operations["get_backup"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}/verify": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Checks a target's repository, and that each backup has its data. */
+        post: operations["verify_backups"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Starts a task for each backup. With `wait`, the reply is an error once all have ended and one has failed. */
+        post: operations["run_backups"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v2/events": {
         parameters: {
             query?: never;
@@ -1705,6 +1877,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v2/restores": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Restores a VM from a backup, as a new VM or in place. */
+        post: operations["restore_vm"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v2/tasks": {
         parameters: {
             query?: never;
@@ -1767,6 +1956,23 @@ export interface paths {
         put?: never;
         /** Resumes a halted task. That needs the right to submit the task. */
         post: operations["resume_task"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/test-restores": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Boots a backup without a network, and removes it again. Test restores run one after the other. */
+        post: operations["test_restore"];
         delete?: never;
         options?: never;
         head?: never;
@@ -1954,6 +2160,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v2/vms/{name}/disks/{device}/move": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Moves a disk to another pool, also while the VM runs. The old disk is deleted afterwards. */
+        post: operations["move_disk"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v2/vms/{name}/migrate": {
         parameters: {
             query?: never;
@@ -1982,6 +2205,58 @@ export interface paths {
         put?: never;
         /** Starts, stops, reboots, resets, pauses, resumes or restarts a VM. */
         post: operations["power_vm"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/vms/{name}/snapshots": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists a VM's snapshots. */
+        get: operations["list_snapshots"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/vms/{name}/snapshots/{snapshot}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /** Takes a snapshot, unless the VM has a complete one of this name. */
+        put: operations["put_snapshot"];
+        post?: never;
+        /** Deletes a snapshot. The VM keeps its present data. */
+        delete: operations["delete_snapshot"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/vms/{name}/snapshots/{snapshot}/revert": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Reverts a VM to a snapshot. Later writes and later snapshots are lost. A running VM is shut down and started again. */
+        post: operations["revert_snapshot"];
         delete?: never;
         options?: never;
         head?: never;
@@ -2238,6 +2513,189 @@ export interface components {
              */
             since_ms: number;
         };
+        /** @description A complete backup. */
+        Backup: {
+            /**
+             * Format: int64
+             * @description How much the repository has grown.
+             */
+            added_bytes: number;
+            /**
+             * Format: int64
+             * @description The size of its disks.
+             */
+            bytes: number;
+            /** @description `stopped`, `frozen`, or `crash` for disks as after a power cut. */
+            consistency: string;
+            id: string;
+            /** @description Whether this cluster has made it. */
+            is_own: boolean;
+            /** Format: int64 */
+            read_bytes: number;
+            /** Format: int64 */
+            time_ms: number;
+            /** @description `null` for a backup of the cluster's configuration. */
+            vm?: string | null;
+        };
+        /** @description The disks and bridges that a restore of a backup needs. */
+        BackupDetails: {
+            bridges: string[];
+            disks: components["schemas"]["BackupDisk"][];
+        };
+        BackupDisk: {
+            /** Format: int64 */
+            bytes: number;
+            name: string;
+        };
+        /** @description The last result and the next run of a job. */
+        BackupJob: {
+            /** Format: int64 */
+            failed_ms?: number | null;
+            /** @description The cause, if the last attempt has failed. */
+            failure?: string | null;
+            /** @description Whether the last success is older than its schedules allow. */
+            is_overdue: boolean;
+            /** @description `vm`, `cluster` for the configuration, `verify`, `test-restore` or `prune`. */
+            kind: string;
+            /** Format: int64 */
+            last_good_ms?: number | null;
+            /** Format: int64 */
+            next_ms?: number | null;
+            schedules: string[];
+            target: string;
+            vm?: string | null;
+        };
+        BackupList: {
+            /** @description Newest first. */
+            backups: components["schemas"]["Backup"][];
+        };
+        /** @description All that the console's pages show about backups without reading a repository. */
+        BackupOverview: {
+            jobs: components["schemas"]["BackupJob"][];
+            /** @description Whether the user may change, list, run and restore backups. */
+            may_change: boolean;
+            schedules: components["schemas"]["BackupSchedule"][];
+            targets: components["schemas"]["BackupTarget"][];
+        };
+        /** @description A request for backups of `vms`, those with `tags`, `all`, those of a `schedule`, or with `cluster` the configuration. */
+        BackupRun: {
+            all?: boolean | null;
+            cluster?: boolean | null;
+            /** @description Read unchanged blocks too. */
+            full?: boolean | null;
+            /** Format: int64 */
+            limit_bytes_per_second?: number | null;
+            schedule?: string | null;
+            tags?: string[] | null;
+            /** @description Not needed with a schedule, or if there is only one. */
+            target?: string | null;
+            vms?: string[] | null;
+        };
+        /** @description A schedule. `BackupScheduleOptions` describes its settings. */
+        BackupSchedule: {
+            all: boolean;
+            at: string;
+            enabled: boolean;
+            /** @description The entity tag of the settings. */
+            etag: string;
+            exclude: string[];
+            keep: string;
+            /** Format: int64 */
+            limit_bytes_per_second?: number | null;
+            name: string;
+            /** Format: int64 */
+            next_ms?: number | null;
+            /** @description The VMs that it selects at present. */
+            selected: string[];
+            tags: string[];
+            target: string;
+            /** Format: int64 */
+            test_restore_every_seconds?: number | null;
+            time_zone: string;
+            /** Format: int64 */
+            verify_every_seconds?: number | null;
+            vms: string[];
+        };
+        BackupScheduleList: {
+            schedules: components["schemas"]["BackupSchedule"][];
+        };
+        /** @description The settings of a schedule. One that is left out stays as it is, or gets its default. 0 removes a limit or an interval. */
+        BackupScheduleOptions: {
+            /** @description Select all VMs, also those that are created later. */
+            all?: boolean | null;
+            /**
+             * @example 02:00
+             * @example sat,sun 02:00 14:00
+             * @example every 4h
+             */
+            at?: string | null;
+            enabled?: boolean | null;
+            exclude?: string[] | null;
+            /** @example last=3,daily=7,weekly=4,monthly=6 */
+            keep?: string | null;
+            /** Format: int64 */
+            limit_bytes_per_second?: number | null;
+            tags?: string[] | null;
+            /** @description Not needed if there is only one. */
+            target?: string | null;
+            /** Format: int64 */
+            test_restore_every_seconds?: number | null;
+            /**
+             * @example UTC
+             * @example Europe/Berlin
+             */
+            time_zone?: string | null;
+            /** Format: int64 */
+            verify_every_seconds?: number | null;
+            vms?: string[] | null;
+        };
+        BackupStatus: {
+            jobs: components["schemas"]["BackupJob"][];
+        };
+        /** @description A restic repository that takes backups. */
+        BackupTarget: {
+            append_only: boolean;
+            /** @description The entity tag of the other fields. */
+            etag: string;
+            mount_check: boolean;
+            name: string;
+            /** Format: int32 */
+            parallel: number;
+            /** @description Its folder or address, without a password. */
+            repository: string;
+            /** @description The names of the variables that restic gets. */
+            variables: string[];
+        };
+        BackupTargetList: {
+            targets: components["schemas"]["BackupTarget"][];
+        };
+        /** @description The settings of a target. One that is left out stays as it is. A new target needs `repository` and `password`. */
+        BackupTargetOptions: {
+            /** @description Hafen removes no backups from the target. */
+            append_only?: boolean | null;
+            /** @description Variables for restic, such as `AWS_SECRET_ACCESS_KEY`. Others stay, and an empty value removes one. */
+            environment?: {
+                [key: string]: string;
+            } | null;
+            /** @description Refuse a folder while no file system is mounted for it. */
+            mount_check?: boolean | null;
+            /**
+             * Format: int32
+             * @description The number of backups that run at once.
+             */
+            parallel?: number | null;
+            /** @description Encrypts a new repository, or opens an existing one. Keep a copy outside the cluster. */
+            password?: string | null;
+            /** @description The path of a folder, or restic's `sftp:`, `s3:` or `rest:` address. */
+            repository?: string | null;
+        };
+        /** @description The reply to a request for backups. */
+        BackupsResult: {
+            dry_run: boolean;
+            preview: string[];
+            /** @description One for each backup. While one is open, the status is 202. */
+            tasks: components["schemas"]["Task"][];
+        };
         BalanceMove: {
             from: string;
             reason: string;
@@ -2448,6 +2906,7 @@ export interface components {
             disk_buses: string[];
             has_boot_order: boolean;
             has_link_state: boolean;
+            takes_tpm: boolean;
         };
         /** @description The devices of a VM: those of its definition, and then those that only the running VM still has. */
         Devices: {
@@ -2477,6 +2936,10 @@ export interface components {
             /** @description `raw`, `qcow2`, `vmdk`, `vhd`, `vhdx` or `vdi`. By default it is detected. */
             source_format?: string | null;
             vm: string;
+        };
+        DiskMove: {
+            /** @description The name of a pool, or the path of a folder that all hosts have. */
+            pool: string;
         };
         /** @description The settings of a disk. The boot order 0 takes it out of that order. */
         DiskOptions: {
@@ -3357,6 +3820,7 @@ export interface components {
         };
         /** @description A virtual machine. */
         MachineView: {
+            backup?: null | components["schemas"]["VmBackup"];
             condition: components["schemas"]["State"];
             /** Format: int32 */
             cpu_percent?: number | null;
@@ -3821,6 +4285,34 @@ export interface components {
             place: number;
             state: string;
         };
+        /** @description A restore of a VM. By default it is a new VM under the name in the backup, and stays off. */
+        Restore: {
+            /** @description The ID of the backup. By default the newest. */
+            backup?: string | null;
+            /** @description Other bridges, by those in the backup. */
+            bridges?: {
+                [key: string]: string;
+            } | null;
+            /** @description Delete the disks that a restore in place replaces. */
+            delete_replaced?: boolean | null;
+            /** @description Replace the VM. One that runs is shut down once its new disks are verified, and started again. */
+            in_place?: boolean | null;
+            /** @description Another name for the new VM. */
+            name?: string | null;
+            /** @description The pool for all disks. By default each goes to the pool that it had. */
+            pool?: string | null;
+            /** @description Other pools, by those in the backup. */
+            pools?: {
+                [key: string]: string;
+            } | null;
+            start?: boolean | null;
+            /** @description Not needed if there is only one. */
+            target?: string | null;
+            /** @description Keep the files and devices of the host that the backup's definition names. */
+            trust_definition?: boolean | null;
+            /** @description The VM's name in the backup. */
+            vm: string;
+        };
         /** @description The effects of a change. */
         Review: {
             /** @description One sentence for each effect. */
@@ -3953,6 +4445,28 @@ export interface components {
             /** @description `starttls`, `tls` or `none`. */
             tls: string;
             user?: string | null;
+        };
+        /** @description The disks and the definition of a VM at one point in time, without its memory. */
+        Snapshot: {
+            /** Format: int64 */
+            created_ms: number;
+            description: string;
+            /** @description Whether the guest's file systems were frozen, or the VM was off. */
+            is_quiesced: boolean;
+            name: string;
+            /** @description `creating`, `complete`, `deleting` or `damaged`. */
+            state: string;
+        };
+        SnapshotList: {
+            /** @description The number of snapshots that a VM can have. */
+            maximum: number;
+            /** @description Oldest first. */
+            snapshots: components["schemas"]["Snapshot"][];
+            /** @description Why the VM's definition allows no snapshot. Its pools are checked only by a request for one. */
+            unavailable?: string | null;
+        };
+        SnapshotOptions: {
+            description?: string | null;
         };
         /** @description The score of a resource on a host. */
         StandingView: {
@@ -4090,6 +4604,17 @@ export interface components {
             memory_mib: number;
             name: string;
             notes: string;
+        };
+        /** @description A boot of a backup without a network. Its task fails unless the guest comes up. */
+        TestRestoreOptions: {
+            /** @description The ID of the backup. By default the newest. */
+            backup?: string | null;
+            /** @description The pool for the temporary disks. */
+            pool?: string | null;
+            target?: string | null;
+            /** Format: int64 */
+            timeout_seconds?: number | null;
+            vm: string;
         };
         /** @description The states of a host or resource over time. */
         TimelineLane: {
@@ -4302,6 +4827,10 @@ export interface components {
             /** @description Those with a role. An administrator also gets the members of `haclient` who have none. */
             users: components["schemas"]["UserView"][];
         };
+        VerifyOptions: {
+            /** @description Also download all data, and check its hashes. */
+            read_data?: boolean | null;
+        };
         /** @description A snapshot of the cluster. */
         View: {
             about: components["schemas"]["About"];
@@ -4365,6 +4894,14 @@ export interface components {
          * @enum {string}
          */
         VmAction: "start" | "stop" | "force-off" | "reboot" | "reset" | "pause" | "resume" | "restart";
+        /** @description The state of a VM's backups in all targets. */
+        VmBackup: {
+            /** @description Whether the last attempt for a target has failed. */
+            has_failed: boolean;
+            is_overdue: boolean;
+            /** Format: int64 */
+            last_good_ms?: number | null;
+        };
         /** @description A network card. */
         VmCard: {
             mac?: string | null;
@@ -4710,6 +5247,32 @@ export interface components {
             vm: string;
         } | {
             /** @enum {string} */
+            change: "move-disk";
+            drive: string;
+            pool: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "create-snapshot";
+            description?: string | null;
+            name: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "revert-snapshot";
+            name: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "delete-snapshot";
+            name: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "restore";
+            restore: components["schemas"]["Restore"];
+        } | {
+            /** @enum {string} */
             change: "add-image";
             image: components["schemas"]["NewImage"];
             name: string;
@@ -4728,7 +5291,7 @@ export interface components {
             restrict?: boolean;
             /** @description The value from the preview. Required to apply the change. */
             seen?: string | null;
-            /** @description The VM's name, typed as a confirmation. Required to delete the VM or the data of a disk. */
+            /** @description The VM's name, typed as a confirmation. Required to delete the VM or the data of a disk, to revert it, and to restore it in place. */
             typed?: string | null;
             wish: components["schemas"]["Wish"];
         };
@@ -5042,6 +5605,33 @@ export interface operations {
                 };
             };
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    backup_overview: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupOverview"];
+                };
+            };
+            403: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -7415,6 +8005,398 @@ export interface operations {
             };
         };
     };
+    list_backup_schedules: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupScheduleList"];
+                };
+            };
+        };
+    };
+    put_backup_schedule: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupScheduleOptions"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    delete_backup_schedule: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    backup_status: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupStatus"];
+                };
+            };
+        };
+    };
+    list_backup_targets: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupTargetList"];
+                };
+            };
+        };
+    };
+    put_backup_target: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupTargetOptions"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    delete_backup_target: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_backups: {
+        parameters: {
+            query?: {
+                vm?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupList"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    get_backup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupDetails"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    verify_backups: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["VerifyOptions"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    run_backups: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["BackupRun"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     list_events: {
         parameters: {
             query?: {
@@ -7842,6 +8824,57 @@ export interface operations {
             };
         };
     };
+    restore_vm: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                restrict?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Restore"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     list_tasks: {
         parameters: {
             query?: never;
@@ -7948,6 +8981,56 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Task"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    test_restore: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["TestRestoreOptions"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
                 };
             };
             404: {
@@ -8718,6 +9801,59 @@ export interface operations {
             };
         };
     };
+    move_disk: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+                device: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["DiskMove"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     migrate_vm: {
         parameters: {
             query?: {
@@ -8819,6 +9955,186 @@ export interface operations {
                 };
             };
             409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    list_snapshots: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SnapshotList"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    put_snapshot: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+                snapshot: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SnapshotOptions"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    delete_snapshot: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+                snapshot: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    revert_snapshot: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+                snapshot: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
                 headers: {
                     [name: string]: unknown;
                 };
