@@ -1,1 +1,1 @@
-import{Fr as e,t}from"./frame.js";e(t,{target:document.body});
+import{Lr as e,t}from"./frame.js";e(t,{target:document.body});

@@ -1,0 +1,1 @@
+import{Yn as e,ar as t,lr as n}from"./frame.js";function r(r,i){let a={wish:i,restrict:!1,typed:r.typed??null},o=``;n.open({kind:`custom`,...r,async preview(){let e=await t.considerGuest(a);return o=e.seen,e.steps},run:async()=>({task:e(await t.applyGuest({...a,seen:o}))})})}export{r as t};
