@@ -118,9 +118,6 @@ fn full_a_guest_resumes_with_its_leases_after_a_pivot() {
 
 #[test]
 fn full_a_revert_brings_the_tpm_back() {
-    if !hafen_test_support::require_program("swtpm") {
-        return;
-    }
     let Some(w) = Writer::start("--disk 20M --tpm on") else { return };
     let state = || {
         w.shell(&format!(
