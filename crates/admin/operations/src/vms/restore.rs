@@ -301,18 +301,18 @@ impl PreparedChange {
         let shares_identity = |(_, other): &(String, VmDefinition)| {
             vm.uuid.is_some() && other.uuid == vm.uuid || other.macs.iter().any(|mac| vm.macs.contains(mac))
         };
+        let mut notes = Vec::new();
         let vm = match self.hosts.others(&self.base, name).into_iter().find(shares_identity) {
             Some((original, _)) => {
-                self.lines
-                    .push(format!("  {original} exists, so {name} gets its own UUID and MAC addresses."));
-                self.lines.push(format!(
+                notes.push(format!("  {original} exists, so {name} gets its own UUID and MAC addresses."));
+                notes.push(format!(
                     "Warning: a fixed IP address that is set inside {name} is still that of {original}."
                 ));
                 let copy = vm.cloned(name, &[], identities()).map_err(Failure::Machine)?;
                 copy.with_renewed_cloud_init(&CloudInit::default())?
             }
             None => {
-                self.lines.push(
+                notes.push(
                     "  It keeps its UUID and MAC addresses. The original must not run in another cluster."
                         .to_owned(),
                 );
@@ -323,6 +323,7 @@ impl PreparedChange {
         let fit = self.fit_new(&vm, &files, &homes)?;
         self.judge(name, &vm, &fit, restrict)?;
         self.add_new(vm, &fit, files, (!spec.starts).then_some(("target-role", "Stopped")).as_slice())?;
+        self.lines.extend(notes);
         self.next_steps = Vec::from_iter(
             (!spec.starts).then(|| format!("{name} is off. Start it with `hafen vm start {name}`.")),
         );

@@ -33,7 +33,7 @@ const HOST_DEVICES: [&str; 9] = [
 #[test]
 fn a_restored_vm_has_only_its_new_disks() {
     let sections = "<qemu:commandline><qemu:arg value='/old/argument'/></qemu:commandline>
-        <metadata><h:any xmlns:h='urn:hafen:chain:1' unused='/old/layer'/></metadata>";
+        <metadata><h:any xmlns:h='urn:hafen:later:1' unused='/old/layer'/></metadata>";
     let restored = domain("<nvram>/old/vars</nvram>", sections, &HOST_DEVICES.concat()).restored(&plan());
     let RestoredDefinition { definition, left_out, untrusted } = restored.expect("restored");
     assert!(!definition.text.contains("/old") && untrusted.is_empty(), "{}", definition.text);

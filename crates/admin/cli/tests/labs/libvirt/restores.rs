@@ -31,7 +31,14 @@ fn fails(writer: &Writer, arguments: &str, words: &str) {
 }
 
 fn files(writer: &Writer, pool: usize) -> Vec<String> {
-    writer.shell(&format!("ls -A {}", writer.pool(pool))).lines().map(str::to_owned).collect()
+    // The checks of shared storage leave an empty mark for a moment.
+    let is_mark = |name: &&str| name.starts_with(".hafen-") && !name.ends_with(".part");
+    writer
+        .shell(&format!("ls -A {}", writer.pool(pool)))
+        .lines()
+        .filter(|name| !is_mark(name))
+        .map(str::to_owned)
+        .collect()
 }
 
 fn uuid_of(writer: &Writer, vm: &str) -> String {
@@ -131,6 +138,11 @@ fn full_a_test_restore_that_fails_or_is_cut_off_leaves_nothing() {
     writer.hafen(&format!("node standby {other}"));
     until("a test yields to a drain", is_clean);
     writer.hafen(&format!("node online {other} && hafen crm_resource --wait"));
+
+    let host = begin();
+    writer.hafen(&format!("crm configure location near blank 100: {host} && hafen vm start blank --wait"));
+    until("a test yields to a VM", is_clean);
+    writer.hafen("vm stop blank --force --wait");
 
     writer.lab.power().off(begin()).expect("off");
     until("the test VM is gone", || test_hosts(&writer).is_empty());

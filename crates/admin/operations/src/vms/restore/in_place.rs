@@ -66,7 +66,7 @@ impl RestoreInPlace {
             vec![format!("Restore {vm} in place. All that {vm} has written since the backup is lost.")];
         lines.extend(self.disks.files.iter().map(|(file, _)| format!("  {}", file.describe())));
         lines.push(format!(
-            "  When that is verified, {vm} is shut down if it runs, and then starts from the new disks."
+            "  When that is verified, {vm} gets the new disks. If it runs, it is shut down for that, and started again."
         ));
         let verb = if self.deletes_replaced { "Delete" } else { "Keep" };
         lines.extend((!replaced.is_empty()).then(|| format!("  {verb} {replaced}.")));

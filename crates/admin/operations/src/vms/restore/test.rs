@@ -9,7 +9,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_analysis::capacity::{Capacity, MEMORY, hosts_lost};
-use hafen_api::{NodeState, ResourceState, StatusReport};
+use hafen_api::{NodeState, ResourceReport, StatusReport};
 use hafen_cib::Cib;
 use hafen_procedures::lifecycle::change::{self, Effect, Outline};
 use hafen_procedures::restore::{BootFailure, BootSign, BootWatch};
@@ -113,12 +113,13 @@ fn reason_to_yield(before: &StatusReport, status: &StatusReport, host: &str) -> 
     let is_unclean = |one: &&hafen_api::HostReport| one.state == NodeState::Unclean;
     let left = watched.chain([host]).find(|name| !is_online(status, name));
     let left = left.or(status.hosts.iter().find(is_unclean).map(|one| one.name.as_str()));
-    let arriving = status.resources.iter().filter(|one| one.virtual_machine).find(|one| {
-        one.migrates_to.as_deref() == Some(host)
-            || one.state == ResourceState::Starting && one.hosts.iter().any(|on| on == host)
-    });
+    let is_here = |one: &&ResourceReport| {
+        one.virtual_machine && one.hosts.iter().chain(&one.migrates_to).any(|name| name == host)
+    };
+    let known: BTreeSet<&String> = before.resources.iter().filter(is_here).map(|one| &one.id).collect();
+    let arriving = status.resources.iter().filter(is_here).find(|one| !known.contains(&one.id));
     left.map(|name| format!("{name} is not online"))
-        .or(arriving.map(|vm| format!("{} starts on {host}", vm.id)))
+        .or(arriving.map(|vm| format!("{} has come to {host}", vm.id)))
 }
 
 impl Cluster {
