@@ -67,7 +67,9 @@ impl Libvirt {
 
     pub(crate) fn guests(&mut self) -> Result<Vec<ReportedVm>, String> {
         let mut all = Vec::new();
-        for domain in self.0.all()?.into_iter().filter(|domain| domain.name != "Domain-0") {
+        let is_listed =
+            |name: &str| name != "Domain-0" && !name.starts_with(hafen_vm_definition::TEST_RESTORE_PREFIX);
+        for domain in self.0.all()?.into_iter().filter(|domain| is_listed(&domain.name)) {
             if let Some(pid) = domain.name.strip_prefix(TRIAL) {
                 if !pid.parse().is_ok_and(hafen_sys::is_running) {
                     // A killed session left this domain behind. Another session may be removing it too.

@@ -64,6 +64,7 @@ impl Inventory {
     /// Lists the domains. The state of the resources in `skip` is not read.
     pub(crate) fn list(&mut self, skip: &BTreeSet<String>) -> Result<DomainListing, String> {
         let (copies, mut unprotected) = self.match_domains()?;
+        unprotected.retain(|name| !name.starts_with(hafen_vm_definition::TEST_RESTORE_PREFIX));
         // A VM keeps the name that it was started with.
         for resource in skip.iter().filter(|resource| !copies.contains_key(*resource)) {
             if !unprotected.is_empty()

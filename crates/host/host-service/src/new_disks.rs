@@ -200,13 +200,16 @@ impl Record {
         }
     }
 
-    /// The tag of an LVM volume, and the stem of a temporary file.
+    /// The tag of an LVM volume.
     fn mark(&self) -> String {
         format!("hafen-{}", self.0.file_name().unwrap_or_default().to_string_lossy())
     }
 
     fn temporary(&self, path: &str) -> PathBuf {
-        Path::new(path).with_file_name(format!(".{}.part", self.mark()))
+        hafen_operations::hypervisor::temporary_path(
+            &self.0.file_name().unwrap_or_default().to_string_lossy(),
+            path,
+        )
     }
 
     /// Returns `None` if the lock is still held after `wait`.

@@ -2,6 +2,8 @@
 //!
 //! A disk's identity is an opaque text. It changes when the disk is replaced, and for a file also when it is written.
 
+use std::path::{Path, PathBuf};
+
 use serde::{Deserialize, Serialize};
 
 use super::NewFile;
@@ -12,6 +14,12 @@ pub struct DiskPath {
     pub path: String,
     /// A host on which the pool is not started must not take a volume for a missing file.
     pub is_volume: bool,
+}
+
+/// Returns the path that a new file has until it is published.
+#[must_use]
+pub fn temporary_path(token: &str, path: &str) -> PathBuf {
+    Path::new(path).with_file_name(format!(".hafen-{token}.part"))
 }
 
 /// How far a new disk is.

@@ -141,7 +141,7 @@ pub(super) trait OfflineChange {
     }
 }
 
-fn observe(vm: &str, context: &mut TaskContext) -> Result<(Cib, Facts), Failure> {
+pub(super) fn observe(vm: &str, context: &mut TaskContext) -> Result<(Cib, Facts), Failure> {
     // Read the status last, so that it is at least as new as the configuration.
     let cib = context.cluster().cib(false)?;
     let status = context.cluster().running()?.brief_status()?;
