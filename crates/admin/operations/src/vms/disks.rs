@@ -277,7 +277,8 @@ impl NewDisks {
         let call = DiscardDisk { token: self.token(context.id(), index), disk, identity, is_in_use };
         match context.cluster().call(self.writer(index), &call) {
             Err(Failure::Unsupported { .. }) => Ok(true),
-            Err(failure) if is_silent(&failure) => {
+            // A writer in standby has stopped its pools.
+            Err(failure) if is_silent(&failure) || call.disk.is_volume && !failure.is_transient() => {
                 // Only the writer can tell whether a replicated volume is the task's.
                 let home = Some(&self.host).filter(|_| !call.disk.path.starts_with("/dev/hafen/"));
                 let mut others = self.sharers.iter().chain(home).filter(|host| *host != self.writer(index));

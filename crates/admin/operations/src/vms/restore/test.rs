@@ -229,10 +229,11 @@ impl TestRestore {
         });
         let (began, mut watch) = (Instant::now(), BootWatch::new(plan.expects_agent, timeout * 1000));
         while !context.is_cancelled() {
+            // Read the status last: the stop of a pool kills the VM, which is no fault of the backup.
+            let (seen, elapsed) = (session.ask(&ObserveTestVm {})?, began.elapsed());
             if let Some(why) = reason_to_yield(&before, &context.cluster().running()?.brief_status()?, host) {
                 return interrupted(&why);
             }
-            let (seen, elapsed) = (session.ask(&ObserveTestVm {})?, began.elapsed());
             let Some(verdict) = watch.observe(seen, u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX))
             else {
                 thread::sleep(POLL_INTERVAL);
@@ -324,10 +325,14 @@ impl Procedure for TestRestore {
         };
         let Some(sign) = state.report.sign else {
             return match state.disks.next(plan.outline(), false) {
-                Effect::Write(disk) => plan
-                    .disks
-                    .write(disk, &mut state.disks, context)
-                    .or_else(|failure| plan.disks.outlast(failure, &mut state.disks, context)),
+                Effect::Write(disk) => {
+                    let flow = plan.disks.write(disk, &mut state.disks, context);
+                    let (status, host) = (context.cluster().running()?.brief_status()?, &plan.disks.host);
+                    if status.hosts.iter().any(|one| one.name == *host && one.state == NodeState::Standby) {
+                        return interrupted(&format!("{host} is in standby"));
+                    }
+                    flow.or_else(|failure| plan.disks.outlast(failure, &mut state.disks, context))
+                }
                 Effect::Commit => self.boot(plan, &mut state.report, context).map(|()| Flow::Continue),
                 _ => interrupted("its disks were removed after an earlier failure"),
             };
