@@ -16,6 +16,8 @@ const get = async (path) => (await page.request.get(`${url}/api/v2/${path}`)).js
 
 async function check(name) {
   await shoot(page, name);
+  // A button that is half under the top bar would count as too small.
+  await page.evaluate(() => scrollTo(0, 0));
   await isUsable(page);
 }
 
@@ -27,7 +29,9 @@ test('a snapshot is taken, reverted to after the typed name, and deleted', async
   await card('Preview').getByText('first').first().waitFor();
   await check('snapshot-form');
   await button(page, 'Create').click();
-  await card('New snapshot').waitFor({ state: 'detached' });
+  // The demo's guest cannot freeze, and the form stays for that warning.
+  await card('Progress').getByText('not frozen').waitFor();
+  await button(card('Progress'), 'Close').click();
   await says(page, '<b>before</b>');
   await check('snapshots');
   await button(page, 'Revert to first').click();
@@ -61,7 +65,7 @@ test('a target needs its password kept, and never shows it again', async () => {
   await page.goto(`${url}/backups`);
   await button(page, 'Add target').click();
   await type(page, 'Name', 'nas');
-  await type(page, 'Folder', REPOSITORY);
+  await type(page, 'Path', REPOSITORY);
   await button(page, 'Generate').click();
   const password = await field(page, 'Password').inputValue();
   await button(page, 'Add…').click();

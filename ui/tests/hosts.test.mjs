@@ -18,6 +18,7 @@ async function looks(name) {
 }
 
 test('the site file is planned and applied, also on the host of the console', async () => {
+  await button(page, 'Administration').click();
   await page.getByRole('link', { name: 'Network and storage' }).click();
   await says(page, '10.77.0.2/24');
   const found = await file.inputValue();

@@ -53,7 +53,7 @@
       <Options label="Type" bind:value={form.kind} among={['folder', 'sftp', 's3', 'rest']} texts={TARGET_KINDS} />
       {#if form.kind === 'folder'}
         <HostFile
-          label="Folder"
+          label="Path"
           about="An empty or new folder gets a new repository. An existing restic repository is opened."
           kinds={['folder']}
           isHostFixed

@@ -24,10 +24,10 @@ export const MAIN_PAGES = [
   link('Images', '/images', ['images'], 'iso cd dvd cloud qcow2 upload download content library'),
   link('Backups', '/backups', ['backups'], 'restore restic schedule retention target repository veeam vzdump pbs'),
   link('Configuration', '/config/resources', ['config', 'edit', 'new'], 'settings'),
-  link('Network and storage', '/site', ['site'], 'site datastore pool san iscsi nfs lvm drbd bridge bond vlan vswitch'),
 ];
 
 export const ADMINISTRATION_PAGES = [
+  link('Network and storage', '/site', ['site'], 'site datastore pool san iscsi nfs lvm drbd bridge bond vlan vswitch'),
   link('Alerts', '/alerts', ['alerts'], 'alarms notifications email mail webhook'),
   link('Users and roles', '/users', ['users'], 'accounts permissions rights'),
   link('API tokens', '/tokens', ['tokens'], 'keys automation ansible rest openapi swagger reference curl'),
