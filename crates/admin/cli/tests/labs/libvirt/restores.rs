@@ -1,5 +1,7 @@
 //! Tests `hafen backup restore`, `test` and `restore-config`.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use super::writer::Writer;
@@ -158,30 +160,44 @@ fn full_a_test_restore_that_fails_or_is_cut_off_leaves_nothing() {
 
 #[test]
 fn full_a_new_cluster_restores_all_vms_with_their_rules() {
-    let Some((old, block)) = backed_up("--disk 20M") else { return };
+    let Some(old) = Writer::without_vm(256) else { return };
+    // This folder outlives the first lab. QEMU reads the kernel there.
+    let folder = tempfile::tempdir_in("/var/tmp").expect("a folder");
+    fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755)).expect("opened");
+    let (kept, old_pool) = (folder.path().display().to_string(), old.pool(0));
+    let kernel = format!("{kept}/kernel");
+    fs::copy(old.lab.layout().guest().join("writer"), &kernel).expect("copied");
+    old.hafen(&format!(
+        "vm create vm1 --kvm --memory 16 --disk 20M --folder {old_pool} --kernel {kernel} --stopped"
+    ));
+    old.shell(&format!(
+        "head -c 2M /dev/urandom | dd of={old_pool}/vm1-disk1.img bs=1M seek=17 iflag=fullblock conv=notrunc"
+    ));
     old.hafen("vm tag add vm1 nightly && hafen crm configure location near vm1 10: host2");
-    old.hafen("backup run --cluster --wait");
-    let (uuid, kernel) =
-        (uuid_of(&old, "vm1"), old.lab.layout().guest().join("writer").display().to_string());
+    add_target(&old);
+    old.hafen("backup run --all --wait");
+    let identity = |writer: &Writer, pool: &str| {
+        (writer.shell(&format!("sha256sum <{pool}/vm1-disk1.img")), uuid_of(writer, "vm1"))
+    };
+    let before = identity(&old, &old_pool);
+    let copy = |from: &str, to: &str| {
+        assert!(
+            Command::new("cp").args(["-a", &format!("{from}/restic"), to]).status().expect("cp").success()
+        );
+    };
     old.shell(&format!("cp -a {}/restic {}", old.pool(2), old.shared()));
+    copy(&old.shared(), &kept);
+    drop(old);
 
     let Some(new) = Writer::without_vm(256) else { return };
     let (shared, pool) = (new.shared(), new.pool(1));
-    assert!(
-        Command::new("cp")
-            .args(["-a", &format!("{}/restic", old.shared()), &shared])
-            .status()
-            .expect("cp")
-            .success()
-    );
+    copy(&kept, &shared);
     new.shell(&format!("cp -a {shared}/restic {}", new.pool(2)));
     add_target(&new);
-    // The old lab stays only for its kernel and its serial log, which the definition names.
-    old.hafen("vm stop vm1 --wait");
     fails(&new, "backup restore --all", "--folder");
     fails(&new, &format!("backup restore --all --folder {pool}"), &kernel);
-    new.hafen(&format!("backup restore --all --map-pool {}={pool} --trust-definition", old.pool(0)));
-    assert_eq!((new.blocks_in(&format!("{pool}/vm1-disk1.img"), "raw"), uuid_of(&new, "vm1")), (block, uuid));
+    new.hafen(&format!("backup restore --all --map-pool {old_pool}={pool} --trust-definition"));
+    assert_eq!(identity(&new, &pool), before);
     assert!(new.hafen("backup restore --all").contains("no backup of a VM that the cluster lacks"));
 
     new.hafen(&format!(
