@@ -40,14 +40,16 @@
 {#if restore}{#key restore}<RestoreForm {view} {target} {...restore} close={() => (restore = null)} />{/key}{/if}
 <Card title="Backups in {target}">
   {#snippet actions()}
-    {#if !vm && each.length}
-      {const among = $derived(Object.fromEntries(each.flatMap(({ vm }) => (vm ? [[vm, `All of ${vm}`]] : []))))}
-      <Choice label="VM" value={only} among={{ '': 'Newest of each VM', ...among }} choose={(one) => (only = one)} />
-    {/if}
-    {#if overview.targets.length > 1}
-      <Choice label="Shown target" value={target} among={overview.targets.map(({ name }) => name)} {choose} />
-    {/if}
-    <button class="quiet" disabled={found.isWaiting} onclick={found.retry}>Reload</button>
+    <div class="actions filters">
+      {#if !vm && each.length}
+        {const among = $derived(Object.fromEntries(each.flatMap(({ vm }) => (vm ? [[vm, `All of ${vm}`]] : []))))}
+        <Choice label="VM" value={only} among={{ '': 'Newest of each VM', ...among }} choose={(one) => (only = one)} />
+      {/if}
+      {#if overview.targets.length > 1}
+        <Choice label="Shown target" value={target} among={overview.targets.map(({ name }) => name)} {choose} />
+      {/if}
+      <button class="quiet" disabled={found.isWaiting} onclick={found.retry}>Reload</button>
+    </div>
   {/snippet}
   <Waiting on={found} what="the backups" />
   {#if rows.length}
@@ -68,9 +70,11 @@
             <td title={backup.id}>
               {time} <small>{ago(ms, cluster.now)}{backup.is_own ? '' : ', by another cluster'}</small>
             </td>
-            <td>{name ? CONSISTENCY[backup.consistency] : ''}</td>
-            <td data-label="Size">{bytes(backup.bytes)}</td>
-            <td data-label="Added">{bytes(backup.added_bytes)}</td>
+            {#if name}<td>{CONSISTENCY[backup.consistency]}</td>
+              <td data-label="Size">{bytes(backup.bytes)}</td>
+              <td data-label="Added">{bytes(backup.added_bytes)}</td>{:else}<td colspan="3">
+                The cluster's settings, without disks
+              </td>{/if}
             <td class="row-actions">
               {#if name}
                 <button aria-label="Restore {name} from {time}" onclick={() => (restore = { vm: name, backup })}>
@@ -88,3 +92,9 @@
     {/if}
   {:else if found.value}<p class="soft">No backups{vm && ` of ${vm}`} in {target}</p>{/if}
 </Card>
+
+<style>
+  .filters :global(select) {
+    width: auto;
+  }
+</style>

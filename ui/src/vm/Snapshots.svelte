@@ -77,13 +77,18 @@
     {#if snapshots.length}
       <table class="data stacked">
         <thead>
-          <tr><th>Name</th><th>Taken</th><th>State</th><th><span class="visually-hidden">Actions</span></th></tr>
+          <tr>
+            <th>Name</th><th>Description</th><th>Taken</th><th>State</th><th>
+              <span class="visually-hidden">Actions</span>
+            </th>
+          </tr>
         </thead>
         <tbody>
           {#each snapshots.toReversed() as snapshot (snapshot.name)}
             {const { name, created_ms: ms, state } = $derived(snapshot)}
             <tr>
-              <th scope="row" class="wraps">{name}<small>{snapshot.description}</small></th>
+              <th scope="row">{name}</th>
+              <td class="wraps">{snapshot.description}</td>
               <td>{clock(ms, cluster.now)} <small>{ago(ms, cluster.now)}</small></td>
               <td><State {...snapshotState(snapshot)} /></td>
               <td class="row-actions">
