@@ -15,11 +15,11 @@ mod times;
 pub use hafen_procedures::backup::{Job, JobFailure, JobKind};
 
 pub use self::changes::{BackupChange, PreparedBackupChange};
-pub(crate) use self::config::rename_vm;
 pub use self::config::{
-    BackupSchedule, BackupTarget, invalid_entries, is_configured, named_schedule, named_target, schedules,
-    targets,
+    BackupSchedule, BackupTarget, invalid_entries, is_configured, named_schedule, named_target,
+    removal_warnings, schedules, targets,
 };
+pub(crate) use self::config::{object_name, rename_vm};
 pub use self::ledger::{ATTRIBUTE_PREFIX, Ledger, overdue_jobs, record_result};
 pub use self::repository::{FolderFacts, InspectTargets, TargetFacts, any_host};
 pub use self::requests::{BackupSpec, PreparedBackups};

@@ -76,13 +76,13 @@ impl ChangePreview {
         self.goals.unheld.as_ref().unwrap_or(&self.after)
     }
 
-    /// Returns warnings about effects that the plan does not show: constraints that a move replaces, requests that take
+    /// Returns warnings about effects that the plan does not show: removed backup settings, constraints that a move replaces, requests that take
     /// effect only later, and VMs that a standby may yet stop.
     #[must_use]
     pub fn caveats(&self, proposals: &[Proposal]) -> Vec<String> {
         let all = std::cell::LazyCell::new(|| resource_statuses(&self.after, now()));
         let changed = std::cell::LazyCell::new(|| touched(&self.before, &self.after));
-        let mut found = Vec::new();
+        let mut found = crate::backups::removal_warnings(&self.before, &self.after);
         for proposal in proposals {
             let name = proposal.subject();
             match proposal {

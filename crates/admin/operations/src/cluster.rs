@@ -11,7 +11,7 @@ use hafen_cib::{Cib, Patchset, acl};
 use hafen_client::{Client, ClientError};
 
 use crate::capacity::admit;
-use crate::consent::{AlwaysConsent, Consent, fencings_after_maintenance, reconfigured};
+use crate::consent::{AlwaysConsent, Consent, Danger, fencings_after_maintenance, reconfigured};
 use crate::rights::refuse_beyond_role;
 use crate::self_fencing::refuse_short_lease;
 use crate::timing_limits::check_timings;
@@ -383,7 +383,13 @@ fn agreed(client: &mut Client, consent: &mut dyn Consent, after: &Cib) -> bool {
         return true;
     }
     // A user who may not read the whole CIB may still be allowed to change it. The daemon decides.
-    live_preview(client, after).is_none_or(|(before, preview)| consent.agrees(&before, &preview))
+    live_preview(client, after).is_none_or(|(before, preview)| {
+        let removed = crate::backups::removal_warnings(&before, after);
+        for text in &removed {
+            consent.warn(text);
+        }
+        consent.agrees(&before, &preview) && (removed.is_empty() || consent.accepts(Danger::StopsBackups))
+    })
 }
 
 /// Seconds since the Unix epoch.

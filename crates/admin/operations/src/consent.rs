@@ -12,6 +12,11 @@ pub trait Consent: Send {
     /// Whether a change with this preview may be made. `before` is the CIB with its status.
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool;
 
+    /// Whether a change may be made despite a danger that its preview does not show.
+    fn accepts(&self, _danger: Danger) -> bool {
+        true
+    }
+
     /// Whether a change may end maintenance mode although a lost host is then fenced.
     fn may_fence(&self) -> bool;
 
@@ -51,6 +56,8 @@ pub enum Danger {
     Interrupts,
     /// More than a single resource or host loses its protection.
     Unprotects,
+    /// The change removes a backup target or schedule.
+    StopsBackups,
 }
 
 impl Danger {
@@ -60,6 +67,7 @@ impl Danger {
         match self {
             Self::Interrupts => "This interrupts running resources.",
             Self::Unprotects => "This removes protection.",
+            Self::StopsBackups => "This removes a backup target or schedule.",
         }
     }
 }

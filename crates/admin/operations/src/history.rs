@@ -49,7 +49,9 @@ impl ChangedObject {
         };
         let values: Vec<&str> = self.values.iter().map(String::as_str).collect();
         let values = if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) };
-        format!("{word} {} {}{values}", self.object.element, self.object.id)
+        let (element, id) = (&self.object.element, &self.object.id);
+        let name = crate::backups::object_name(element, id).unwrap_or_else(|| format!("{element} {id}"));
+        format!("{word} {name}{values}")
     }
 }
 

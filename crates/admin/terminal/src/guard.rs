@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use hafen_analysis::{Consequence, Preview};
 use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element, Version};
-use hafen_operations::{Consent, danger, named_parts};
+use hafen_operations::{Consent, Danger, danger, named_parts};
 
 use super::interrupt;
 
@@ -138,6 +138,10 @@ impl Consent for TerminalConsent {
 
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool {
         permits(before, preview, &self.guard_settings())
+    }
+
+    fn accepts(&self, danger: Danger) -> bool {
+        self.guard_settings().yes || !at_terminal() || ask_yes_no(&format!("{} Go on?", danger.as_str()))
     }
 
     fn may_fence(&self) -> bool {

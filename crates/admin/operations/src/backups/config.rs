@@ -380,6 +380,31 @@ pub(crate) fn rename_vm(cib: &mut Cib, old: &str, new: &str) {
     }
 }
 
+/// Returns a warning for each target and schedule that a change removes.
+#[must_use]
+pub fn removal_warnings(before: &Cib, after: &Cib) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (prefix, kind, effect) in [
+        (TARGET, "target", "no backups go there, and the cluster forgets its password"),
+        (SCHEDULE, "schedule", "its backups stop, and no alert reports that"),
+    ] {
+        let kept = entries(after, prefix);
+        for (name, _) in entries(before, prefix) {
+            if kept.iter().all(|(other, _)| *other != name) {
+                warnings.push(format!("this removes the backup {kind} {name}: {effect}"));
+            }
+        }
+    }
+    warnings
+}
+
+/// Names an object of the configuration, if it is a target or a schedule.
+pub(crate) fn object_name(element: &str, id: &str) -> Option<String> {
+    let target = id.strip_prefix(TARGET).map(|name| format!("backup target {name}"));
+    let schedule = id.strip_prefix(SCHEDULE).map(|name| format!("backup schedule {name}"));
+    target.or(schedule).filter(|_| element == "alert")
+}
+
 /// Whether the cluster has a backup target.
 #[must_use]
 pub fn is_configured(cib: &Cib) -> bool {

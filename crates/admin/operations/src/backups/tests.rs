@@ -38,6 +38,18 @@ fn cib(schedules: &[BackupSchedule]) -> Cib {
     cluster.cib(false).unwrap()
 }
 
+#[test]
+fn a_change_that_removes_a_target_or_a_schedule_causes_a_warning() {
+    let (with, without) = (cib(&[schedule("nightly", "daily=7")]), cib(&[]));
+    let warning = "this removes the backup schedule nightly: its backups stop, and no alert reports that";
+    assert_eq!(removal_warnings(&with, &without), [warning]);
+    assert_eq!(removal_warnings(&without, &with), Vec::<String>::new());
+    let all = removal_warnings(&with, &Cib::new());
+    assert!(all.len() == 2 && all[0].contains("backup target nas"), "{all:?}");
+    assert_eq!(object_name("alert", "backup-target-nas").as_deref(), Some("backup target nas"));
+    assert_eq!(object_name("primitive", "backup-target-nas"), None);
+}
+
 /// Returns the status of three hosts, of which the first coordinates.
 fn status() -> StatusReport {
     let hosts = ["a", "b", "c"].map(|name| HostReport { name: name.to_owned(), ..HostReport::default() });

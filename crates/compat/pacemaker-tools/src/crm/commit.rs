@@ -7,8 +7,9 @@ use hafen_analysis::{Preview, preview};
 use hafen_cib::checks::wrong_values;
 use hafen_cib::merge::{Conflict, ObjectChange};
 use hafen_cib::{Cib, Document, Element, merge};
+use hafen_operations::backups::removal_warnings;
 use hafen_operations::{
-    Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
+    Danger, Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
 };
 use hafen_terminal::guard::{LINES_MAXIMUM, TerminalConsent, lines};
 use hafen_terminal::interrupt::Activity;
@@ -147,8 +148,11 @@ fn done(touch: ObjectChange) -> &'static str {
 /// Previews a configuration, and returns whether to commit it. If the change is dangerous, an interactive user is asked, and a
 /// script gets the preview on standard error.
 pub(super) fn confirmed(shell: &Shell, wanted: &Cib) -> Result<bool, ExitCode> {
-    let preview = preview_of(shell, wanted)?;
-    let danger = danger(&preview, &[]);
+    let mut preview = preview_of(shell, wanted)?;
+    let removed = removal_warnings(&shell.read(false)?, wanted);
+    let stops_backups = (!removed.is_empty()).then_some(Danger::StopsBackups);
+    let danger = danger(&preview, &[]).or(stops_backups);
+    preview.warnings.extend(removed);
     match shell.mode {
         Mode::Terminal => lines(&preview).iter().for_each(|line| outln!("{line}")),
         Mode::Script | Mode::Once if danger.is_some() => {
