@@ -77,7 +77,7 @@ impl Writer {
         for ListedBackup { id, .. } in self.backups() {
             if fs::create_dir(format!("{}/seen-{id}", self.shared())).is_ok() {
                 let block = self.blocks_in(&self.restore_with_restic(&id), "raw");
-                assert!(self.was_frozen_at(block), "the backup {id} ends with block {block}");
+                assert!(self.was_frozen_at(block), "the guest was not frozen at block {block} of {id}");
                 blocks.push(block);
             }
         }
@@ -128,10 +128,9 @@ impl Writer {
     /// Makes a good backup, and waits until the earlier failure is no longer reported.
     #[track_caller]
     fn recovers(&self) {
+        assert!(self.try_run("host1", "hafen status").contains("vault has failed"));
         self.back_up_and_check();
-        until("the problem is gone", || {
-            !self.try_run("host1", "hafen status --json").contains("backup-failed")
-        });
+        until("the problem is gone", || !self.try_run("host1", "hafen status").contains("vault has failed"));
     }
 }
 
