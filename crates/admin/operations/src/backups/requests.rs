@@ -17,7 +17,7 @@ pub struct BackupSpec {
     pub tags: Vec<String>,
     /// All VMs, and the configuration.
     pub all: bool,
-    /// What this schedule backs up, with its target and its limit.
+    /// Uses this schedule's selection, target and limit.
     pub schedule: Option<String>,
     /// The cluster's configuration.
     pub cluster: bool,

@@ -9,6 +9,7 @@ use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
+use std::thread;
 use std::time::Duration;
 
 use hafen_cib::Document;
@@ -19,6 +20,7 @@ use hafen_hypervisor::libvirt::QEMU_URI;
 use hafen_hypervisor::libvirt::client::{Client, Domain, XML_MIGRATABLE};
 use hafen_hypervisor::libvirt::freeze::{Quiesced, while_frozen};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
+use hafen_hypervisor::libvirt::recorded::{self, RecordedDomain};
 use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_operations::hypervisor::{BackupError, Consistency, ListedBackup, TPM_ITEM, UEFI_ITEM};
 use hafen_sys::{Deadline, SharedDisk};
@@ -36,6 +38,22 @@ const LOCK_WAIT: Duration = Duration::from_secs(3);
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of the attempts to read a firmware state that is being saved.
 const STATE_ATTEMPTS: u32 = 5;
+/// The time after QEMU's start in which a guest's agent is expected to connect.
+const AGENT_START_TIME: Duration = Duration::from_secs(120);
+const AGENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Waits for the agent of a guest that may still be booting. It holds no lock, so the supervisor can end the worker at any time.
+///
+/// libvirtd can miss an agent that connects during a backup. Then later backups could not freeze the guest either.
+pub(super) fn await_agent(vm: &VmDefinition) {
+    let identity = DomainIdentity { name: vm.name.clone(), uuid: None };
+    let Some(uptime) = recorded::uptime(&identity) else { return };
+    let end = Deadline::after(AGENT_START_TIME.saturating_sub(uptime));
+    let lacks_agent = |domain: RecordedDomain| domain.has_agent_channel && !domain.has_agent;
+    while !end.has_passed() && RecordedDomain::read(&identity, None).is_some_and(lacks_agent) {
+        thread::sleep(AGENT_POLL_INTERVAL);
+    }
+}
 
 /// Returns the items of a VM's firmware state, each with its file or volume.
 pub(super) fn firmware_items(vm: &VmDefinition) -> impl Iterator<Item = (&'static str, &str)> {

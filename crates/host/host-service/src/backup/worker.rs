@@ -72,12 +72,16 @@ fn create(
 ) -> Outcome<ListedBackup> {
     let folder = work_folder(record);
     DirBuilder::new().recursive(true).mode(0o700).create(&folder)?;
-    let mut backup = Backup::new(restic, order, folder)?;
-    let Some(definition) = &order.definition else { return backup.commit() };
+    let Some(definition) = &order.definition else { return Backup::new(restic, order, folder)?.commit() };
     let vm = VmDefinition::parse(definition)?;
     if vm.chain.job.is_some() {
         return Err(super::interrupted(format!("a task is changing the disks of {}", order.name)));
     }
+    // The wait comes first, because a new backup records its time.
+    if order.is_running {
+        running::await_agent(&vm);
+    }
+    let mut backup = Backup::new(restic, order, folder)?;
     report_progress(record.clone(), backup.transfer.clone());
     if !order.is_running {
         return stopped::back_up(record, &vm, backup);

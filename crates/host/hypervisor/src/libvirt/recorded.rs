@@ -2,7 +2,8 @@
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use hafen_cib::{Document, Element};
 use hafen_health::guest::RunState;
@@ -15,9 +16,18 @@ use super::qemu::STATUS_DIR;
 /// Linux has no process id with more bits.
 const PID_BITS: u32 = 22;
 
+fn pid_file(identity: &DomainIdentity) -> PathBuf {
+    Path::new(STATUS_DIR).join(format!("{}.pid", identity.name))
+}
+
+/// Returns how long ago a domain's QEMU started.
+pub fn uptime(identity: &DomainIdentity) -> Option<Duration> {
+    pid_file(identity).metadata().ok()?.modified().ok()?.elapsed().ok()
+}
+
 /// Returns the process of a domain, and a number that distinguishes this run from all others on the host.
 pub fn run_of(identity: &DomainIdentity) -> Option<(u32, u64)> {
-    let text = fs::read_to_string(Path::new(STATUS_DIR).join(format!("{}.pid", identity.name))).ok()?;
+    let text = fs::read_to_string(pid_file(identity)).ok()?;
     let process = ProcessIdentity::of(text.trim().parse().ok()?).ok()?;
     Some((process.pid, process.start_time_ticks << PID_BITS | u64::from(process.pid)))
 }
@@ -30,6 +40,8 @@ pub struct RecordedDomain {
     pub has_job: bool,
     /// Whether a guest agent has opened its channel.
     pub has_agent: bool,
+    /// Whether it has a channel for an agent, open or not.
+    pub has_agent_channel: bool,
     /// The host's ends of its network cards.
     pub taps: Vec<String>,
     /// Whether it has a device whose I/O passes neither a tap nor QEMU's disks.
@@ -69,7 +81,9 @@ impl RecordedDomain {
         let has_disk = |kinds: &[&str]| {
             named("disk").any(|disk| disk.attribute("type").is_some_and(|kind| kinds.contains(&kind)))
         };
-        let mut channels = named("channel").filter_map(|channel| channel.child("target"));
+        let agent_channel = named("channel")
+            .filter_map(|channel| channel.child("target"))
+            .find(|target| target.attribute("name") == Some(AGENT_CHANNEL));
         let job = status.child("job").and_then(|job| job.attribute("async"));
         Some(Self {
             state: match (status.attribute("state")?, status.attribute("reason")) {
@@ -79,10 +93,8 @@ impl RecordedDomain {
                 _ => RunState::Paused,
             },
             has_job: job.is_some_and(|job| !["none", "backup"].contains(&job)),
-            has_agent: channels.any(|target| {
-                target.attribute("name") == Some(AGENT_CHANNEL)
-                    && target.attribute("state") == Some("connected")
-            }),
+            has_agent: agent_channel.is_some_and(|target| target.attribute("state") == Some("connected")),
+            has_agent_channel: agent_channel.is_some(),
             has_hidden_io: taps.len() < named("interface").count()
                 || named("hostdev").chain(named("filesystem")).next().is_some()
                 || has_disk(&["vhostuser", "vhostvdpa"]),
@@ -120,6 +132,18 @@ mod tests {
         }
         let has_job = |job: &str| recorded("state='running'", &format!("<job async='{job}'/>"), "").has_job;
         assert_eq!(["none", "backup", "migration out", "snapshot"].map(has_job), [false, false, true, true]);
+    }
+
+    #[test]
+    fn a_closed_agent_channel_differs_from_none() {
+        let with = |name: &str, state: &str| {
+            let channel = format!("<channel><target name='{name}' state='{state}'/></channel>");
+            let domain = recorded("state='running'", "", &channel);
+            (domain.has_agent_channel, domain.has_agent)
+        };
+        assert_eq!(with(AGENT_CHANNEL, "connected"), (true, true));
+        assert_eq!(with(AGENT_CHANNEL, "disconnected"), (true, false));
+        assert_eq!(with("com.redhat.spice.0", "connected"), (false, false));
     }
 
     #[test]
