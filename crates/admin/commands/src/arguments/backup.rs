@@ -96,7 +96,7 @@ pub(crate) struct BackupRun {
     /// All VMs, and the configuration
     #[arg(long, group = "selection")]
     pub(crate) all: bool,
-    /// The selection of this schedule
+    /// The VMs of this schedule
     #[arg(long, value_name = "NAME", group = "selection", conflicts_with_all = ["vms", "tags", "all"])]
     pub(crate) schedule: Option<String>,
     /// The cluster's configuration, with the site file

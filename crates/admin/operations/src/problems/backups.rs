@@ -46,26 +46,31 @@ fn problem(kind: &'static str, all: &[&BackupState], moment: &dyn Fn(u64) -> Str
         (_, None) => "there is no good one".to_owned(),
     };
     let (cause, command) = match newest.kind {
-        JobKind::Verify => {
-            (format!("The verification of the backups on {target} has failed"), "verify".to_owned())
+        JobKind::Verify => (
+            format!("The verification of the backups on {target} has failed"),
+            "hafen backup verify".to_owned(),
+        ),
+        JobKind::Prune => {
+            (format!("Old backups were not removed from {target}"), "hafen backup prune".to_owned())
         }
-        JobKind::Prune => (format!("Old backups were not removed from {target}"), "prune".to_owned()),
-        JobKind::TestRestore => {
-            (format!("The test restore of {what} from {target} has failed"), format!("test {}", newest.name))
-        }
+        JobKind::TestRestore => (
+            format!("The test restore of {what} from {target} has failed"),
+            format!("hafen backup test {}", newest.name),
+        ),
         JobKind::Vm | JobKind::Cluster => (
             format!(
                 "The backup of {what} to {target} {}",
                 if kind == OVERDUE { "is overdue" } else { "has failed" }
             ),
-            format!("run {}", if newest.kind == JobKind::Vm { &newest.name } else { "--cluster" }),
+            format!(
+                "hafen backup run {}",
+                if newest.kind == JobKind::Vm { &newest.name } else { "--cluster" }
+            ),
         ),
     };
     let details = all.iter().filter(|_| all.len() > 1).take(DETAILS_MAXIMUM);
     Some(Problem {
-        fix: format!(
-            "See `hafen backup status`. After a fix, run `hafen backup {command} --target {target}`"
-        ),
+        fix: format!("See `hafen backup status`. After a fix, run `{command} --target {target}`"),
         details: details.map(|state| format!("{}: {}", subject(state), why(state))).collect(),
         since_ms: newest
             .failure
