@@ -205,8 +205,8 @@ impl VmDefinition {
             let before = baseline.0.remove(key);
             baseline.0.extend(now.0.get(key).map(|state| (key.clone(), state.clone())));
             // The chain accounts for a file that a job has replaced. A record of it would conflict with the user's next change.
-            let before =
-                before.filter(|old| !is_stored || !self.uses(old) && !self.chain.unused.contains(old));
+            let is_in_chain = |old: &String| self.uses(old) || self.chain.unused.contains(old);
+            let before = before.filter(|old| !(is_in_chain(old) && (is_stored || is_of_job(key))));
             if let Some((old, new)) = before.zip(now.0.get(key)).filter(|_| key.starts_with("disk ")) {
                 log.note_replacement(&old, new, modified_ms(&old));
             }

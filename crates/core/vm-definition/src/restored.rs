@@ -1,6 +1,6 @@
 //! Turns the definition in a backup into that of a restored VM.
 //!
-//! A backup names the disks that its VM had. By now they may belong to the running original or to another VM, and whoever can write
+//! A backup names the disks that its VM had. By now they may belong to the running original or to another VM, and anyone who can write
 //! to the repository can name any file of a host. So a restored VM gets only its new disks. Other files and devices of the host are
 //! left out or refused, unless the cluster has given them to this VM already. Otherwise a restore could write to a disk in use.
 

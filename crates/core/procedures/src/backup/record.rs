@@ -72,7 +72,7 @@ pub struct JobFailure {
     pub message: String,
 }
 
-/// What is known about a job. Hosts exchange copies, and [merge](Self::merged) them.
+/// The last results of a job. Hosts exchange copies, and [merge](Self::merged) them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct JobRecord {

@@ -17,7 +17,7 @@ const SILENCE_TIMEOUT_MS: u64 = 120_000;
 /// Timeout for another job to release the repository.
 const LOCK_TIMEOUT_MS: u64 = 6 * 3_600_000;
 
-/// Where a job must run.
+/// The host that a job needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Placement {
     pub host: String,
