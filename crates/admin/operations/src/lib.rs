@@ -97,12 +97,12 @@ pub use moves::{Move, MoveOptions, clear_moves};
 pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
+pub use problems::{BACKUP_PROBLEM, LEASE_PROBLEM, backup_problems, lease_problems, lease_summary};
 pub use problems::{
     GUEST_FAILED, Impairment, NETWORK_LOST, OfferedAction, Overview, Problem, ProblemSource, STORAGE_LOST,
     Urgency, explain_faults, failure_words, fencing_details, fencing_words, halted_task, health_problems,
     impaired_vms, names, problems,
 };
-pub use problems::{BACKUP_PROBLEM, LEASE_PROBLEM, backup_problems, lease_problems, lease_summary};
 pub use proposal_goals::ProposalGoals;
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};
 pub use reading::{READ_TIMEOUT, ReadCall};
@@ -119,9 +119,7 @@ pub use switches::{Switch, UnaffectedMember, switch};
 pub use timing_limits::{OutOfRange, timings_out_of_range, zero_watchdog_timeout};
 pub use users::{Accounts, HostAccounts, grant, without_role};
 pub use validity::{conforms, would_start_twice};
-pub use vms::{ConfigurationPart, RestoreInPlace, RestoreSpec, RestoreVm, TestReport, TestRestore};
 pub use values::{ChangedValue, RedirectedTarget, ResourceValue, ValueChange, ValueKind, resource_element};
-pub use vms::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};
 pub use vms::{
     Abilities, CardListing, ChangeDevices, ChangeVm, CloneSpec, CloneVm, CreateVm, DeleteVm, DeviceSpec,
     DiskSource, DiskSpec, DriveListing, FirmwareSources, ForeignSpec, GUESTS_BUSY, Import, ImportVm,
@@ -130,3 +128,5 @@ pub use vms::{
     default_sizes, is_unfit, largest_host, notes_of, parse_disk_mib, set_notes, set_tags, tags_by_object,
     tags_of, vms_with_tag, vms_with_unsynced_tpm,
 };
+pub use vms::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};
+pub use vms::{ConfigurationPart, RestoreInPlace, RestoreSpec, RestoreVm, TestReport, TestRestore};

@@ -135,7 +135,9 @@ impl NewFile {
                 Some(state) => format!("Make {path} of {size} for {state}."),
                 _ => format!("Make the disk {path} of {size}."),
             },
-            (Content::EmptyQcow2 | Content::Layer { .. }, _) => format!("Make the disk {path} of {size} (qcow2)."),
+            (Content::EmptyQcow2 | Content::Layer { .. }, _) => {
+                format!("Make the disk {path} of {size} (qcow2).")
+            }
             (Content::Converted { source, format }, _) if self.mib > 0 => {
                 format!("Copy {source} to {path} ({format}, {size}).")
             }
