@@ -35,6 +35,9 @@ const STREAMS: u32 = 4;
 /// several encrypted connections breaks.
 const STREAMS_FROM_QEMU: u32 = 9;
 const ABORT_INTERVAL: Duration = Duration::from_millis(200);
+/// Limit of the attempts to resume a copy that has arrived, and the pause between them.
+const RESUME_ATTEMPTS: u32 = 10;
+const RESUME_INTERVAL: Duration = Duration::from_millis(200);
 const LIBVIRT_TLS_PORT: u16 = 16514;
 /// The time that the target has to accept a connection on one link.
 const LINK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -191,6 +194,18 @@ fn reclaim_disks(vm: &VmContext) {
     OwnedFiles::of(&vm.identity).into_iter().for_each(OwnedFiles::restore);
 }
 
+/// Repeats `attempt` while libvirt refuses it. The source's libvirtd gives the files back to root only after its QEMU has ended, and
+/// so may do that after [`reclaim_disks`]. QEMU then cannot reopen them, and the VM would be restarted.
+fn despite_refusals(mut attempt: impl FnMut() -> Result<(), CallError>) -> Result<(), CallError> {
+    for _ in 1..RESUME_ATTEMPTS {
+        match attempt() {
+            Err(CallError::Refused { .. }) => thread::sleep(RESUME_INTERVAL),
+            outcome => return outcome,
+        }
+    }
+    attempt()
+}
+
 /// Resumes the copy that has arrived. The cluster orders this once it has on record that the source's copy is gone.
 pub(super) fn migrate_from(vm: &VmContext) -> Result<(), AgentError> {
     let mut status = vm.probe()?;
@@ -201,12 +216,10 @@ pub(super) fn migrate_from(vm: &VmContext) -> Result<(), AgentError> {
     let (presence, stays_paused) = (status.presence(), status.mark.is_some_and(|mark| mark.was_suspended));
     let (client, domain) = status.domain()?;
     match presence {
-        Presence::Arrived => {
+        Presence::Arrived => despite_refusals(|| {
             reclaim_disks(vm);
-            if !stays_paused {
-                client.resume(domain)?;
-            }
-        }
+            if stays_paused { Ok(()) } else { client.resume(domain) }
+        })?,
         Presence::Owned => {}
         _ => return Err(AgentError::generic("the VM has not arrived")),
     }
@@ -289,6 +302,16 @@ fn on_target(vm: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentErr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_refused_resume_is_repeated() {
+        let refused = || Err(CallError::Refused { code: 1, text: "Permission denied".to_owned() });
+        let mut outcomes = [refused(), Ok(()), Err(CallError::Silent), Ok(())].into_iter();
+        let mut next = || outcomes.next().expect("an outcome");
+        assert!(despite_refusals(&mut next).is_ok());
+        assert!(matches!(despite_refusals(&mut next), Err(CallError::Silent)));
+        assert!(despite_refusals(refused).is_err());
+    }
 
     #[test]
     fn the_memory_is_encrypted_on_every_route() {
