@@ -457,17 +457,17 @@ fn full_failover_on_the_worst_network() {
 }
 
 #[test]
-fn migrate() {
+fn full_migrate() {
     scenario("migrate", 4, Network::Calm);
 }
 
 #[test]
-fn daemon_killed() {
+fn full_daemon_killed() {
     scenario("daemon-killed", 4, Network::Calm);
 }
 
 #[test]
-fn power_cut() {
+fn full_power_cut() {
     scenario("power-cut", 4, Network::Calm);
 }
 
@@ -477,12 +477,12 @@ fn full_cut() {
 }
 
 #[test]
-fn guest_killed() {
+fn full_guest_killed() {
     scenario("guest-killed", 2, Network::Calm);
 }
 
 #[test]
-fn disk_full() {
+fn full_disk_full() {
     scenario("disk-full", 2, Network::Calm);
 }
 

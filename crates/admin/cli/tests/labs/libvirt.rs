@@ -45,12 +45,12 @@ fn a_guest_from_create_to_delete() {
 }
 
 #[test]
-fn an_image_becomes_a_template_and_its_clones_run() {
+fn full_an_image_becomes_a_template_and_its_clones_run() {
     templates::from_an_image_to_running_clones();
 }
 
 #[test]
-fn a_cloud_init_volume_follows_its_vm() {
+fn full_a_cloud_init_volume_follows_its_vm() {
     cloud_init::the_volume_follows_its_vm();
 }
 
@@ -150,7 +150,7 @@ fn full_virt_v2v_converts_an_imported_guest() {
 }
 
 #[test]
-fn bad_guests_change_nothing() {
+fn full_bad_guests_change_nothing() {
     guests::bad_input_changes_nothing();
 }
 
@@ -160,7 +160,7 @@ fn full_five_machines_join_a_cluster() {
 }
 
 #[test]
-fn agent_killed_in_transfer() {
+fn full_agent_killed_in_transfer() {
     broken::agent_killed_in_transfer();
 }
 
@@ -370,7 +370,7 @@ fn full_figures_of_following_a_disk() {
 }
 
 #[test]
-fn devices_follow_the_vm_until_they_are_removed() {
+fn full_devices_follow_the_vm_until_they_are_removed() {
     devices::follow_the_vm_until_they_are_removed();
 }
 
@@ -405,7 +405,7 @@ fn full_a_backup_changes_nothing() {
 }
 
 #[test]
-fn a_pause_is_shown_and_stops_fit_a_battery() {
+fn full_a_pause_is_shown_and_stops_fit_a_battery() {
     hosts::a_pause_is_shown_and_stops_fit_a_battery();
 }
 
@@ -440,6 +440,6 @@ fn full_a_drain_of_25_guests_over_a_slow_link_restarts_none() {
 }
 
 #[test]
-fn an_image_from_add_to_remove() {
+fn full_an_image_from_add_to_remove() {
     images::from_add_to_remove();
 }

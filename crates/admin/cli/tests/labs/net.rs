@@ -257,7 +257,7 @@ scenarios! {
     full_quorum_lost: "net-quorum-lost",
     full_second_link: "net-second-link",
     rejoin: "net-rejoin",
-    rolling_restart: "net-rolling-restart",
+    full_rolling_restart: "net-rolling-restart",
     quorum_device: "net-qdevice",
     full_quorum_device_failed: "net-qdevice-failed",
     full_one_dead_for_good: "net-one-dead",

@@ -342,7 +342,7 @@ fn certificates_are_renewed_while_the_cluster_runs() {
 }
 
 #[test]
-fn timings_are_measured_and_changed_on_all_hosts() {
+fn full_timings_are_measured_and_changed_on_all_hosts() {
     if !can_hold_a_lab() {
         return;
     }

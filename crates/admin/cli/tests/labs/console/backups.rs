@@ -97,7 +97,7 @@ fn a_backup_is_listed_and_restored(fixture: &Fixture, admin: &Program<'_>, viewe
 }
 
 #[test]
-fn snapshots_backups_and_restores_work_through_the_api() {
+fn full_snapshots_backups_and_restores_work_through_the_api() {
     let Some(fixture) = require_program("restic").then(|| Fixture::cluster(1)).flatten() else { return };
     let shared = fixture.lab.layout().shared();
     let pool = |name: &str| {

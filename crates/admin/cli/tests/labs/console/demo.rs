@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use hafen_lab::Lab;
@@ -19,7 +19,10 @@ use crate::support::{EXECUTABLE, LabFolder, can_hold_a_lab, guest};
 /// The only browser test that may cut a host's power.
 const LAST: &str = "incident.test.mjs";
 
-/// The browser tests that only `./dev full` runs.
+/// The browser tests that `./dev test` runs.
+const QUICK: [&str; 2] = ["frame.test.mjs", "vm.test.mjs"];
+
+/// The browser tests that get a second run of the demo in `./dev full`.
 const LONG: [&str; 6] = [
     "admin.test.mjs",
     "create.test.mjs",
@@ -197,23 +200,33 @@ impl Demo {
     }
 }
 
-#[test]
-fn from_its_start_to_ctrl_c() {
+/// Checks the demo from its start to its end, with these files of browser tests in between.
+fn from_start_to_end(mut files: Vec<PathBuf>) {
     let Some(demo) = Demo::start() else { return };
     demo.is_a_small_and_sound_cluster();
     demo.the_serial_port_has_a_shell();
     demo.the_page_goes_on_through_a_migration();
+    // One start of the demo serves all files, so a failure does not hide the others.
+    files.retain(|file| !demo.browse(file));
+    demo.the_tour_controls_the_lab();
+    demo.ends_without_a_trace();
+    assert!(files.is_empty(), "failed: {files:?}");
+}
+
+#[test]
+fn from_its_start_to_ctrl_c() {
+    from_start_to_end(QUICK.iter().map(|file| ui().join("tests/demo").join(file)).collect());
+}
+
+#[test]
+fn full_the_daily_pages_and_an_incident() {
     let mut files: Vec<_> =
         fs::read_dir(ui().join("tests/demo")).expect("read").flatten().map(|entry| entry.path()).collect();
     files.retain(|file| file.to_string_lossy().ends_with(".test.mjs"));
     files.retain(|file| !LONG.iter().any(|long| file.ends_with(long)));
     files.sort_by_key(|file| (file.ends_with(LAST), file.clone()));
     assert!(files.last().is_some_and(|file| file.ends_with(LAST)), "{files:?}");
-    // One start of the demo serves all files, so a failure does not hide the others.
-    files.retain(|file| !demo.browse(file));
-    demo.the_tour_controls_the_lab();
-    demo.ends_without_a_trace();
-    assert!(files.is_empty(), "failed: {files:?}");
+    from_start_to_end(files);
 }
 
 #[test]

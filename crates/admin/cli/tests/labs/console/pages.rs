@@ -33,7 +33,7 @@ fn browse(tests: &str, console: &Console, more: (&str, &Path)) {
 
 /// Also checks that a VM dragged to another host migrates live, without a reboot.
 #[test]
-fn pages_in_a_browser() {
+fn full_pages_in_a_browser() {
     if !can_hold_a_lab() || !has_browser() {
         return;
     }
@@ -90,7 +90,7 @@ fn markup_stays_text() {
 }
 
 #[test]
-fn groups_clones_and_maintenance() {
+fn full_groups_clones_and_maintenance() {
     with_hosts(3, "tests/resources.test.mjs");
 }
 

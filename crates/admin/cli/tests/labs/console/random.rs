@@ -100,7 +100,7 @@ impl Generator {
 }
 
 #[test]
-fn random_requests_from_the_document_get_no_server_error() {
+fn full_random_requests_from_the_document_get_no_server_error() {
     if !can_hold_a_lab() {
         return;
     }

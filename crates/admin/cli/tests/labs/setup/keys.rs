@@ -72,7 +72,7 @@ fn kill_before_the_reload(lab: &Lab, host: &str) {
 }
 
 #[test]
-fn the_daemons_load_the_key_of_a_renewal_that_was_killed_before_the_reload() {
+fn full_the_daemons_load_the_key_of_a_renewal_that_was_killed_before_the_reload() {
     if !can_hold_a_lab() {
         return;
     }

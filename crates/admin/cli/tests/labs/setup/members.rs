@@ -160,7 +160,7 @@ fn full_a_host_that_missed_a_join_does_not_proceed_on_its_old_list() {
 
 /// The third host is in the nodelist, but does not run yet.
 #[test]
-fn a_host_may_be_lost_while_another_joins() {
+fn full_a_host_may_be_lost_while_another_joins() {
     if !can_hold_a_lab() {
         return;
     }
@@ -297,7 +297,7 @@ fn knows_what_to_do(lab: &Lab, host: &str, ms: u32) {
 }
 
 #[test]
-fn an_init_that_was_killed_is_completed() {
+fn full_an_init_that_was_killed_is_completed() {
     if !can_hold_a_lab() {
         return;
     }
@@ -338,7 +338,7 @@ fn full_a_join_that_was_killed_is_completed_in_what_runs() {
 }
 
 #[test]
-fn a_push_that_was_killed_is_completed_in_what_runs() {
+fn full_a_push_that_was_killed_is_completed_in_what_runs() {
     if !can_hold_a_lab() {
         return;
     }
@@ -414,7 +414,7 @@ fn files_are_looked_at_before_they_leave() {
 }
 
 #[test]
-fn the_shell_removes_hosts_as_hafen_does() {
+fn full_the_shell_removes_hosts_as_hafen_does() {
     if !can_hold_a_lab() {
         return;
     }

@@ -107,7 +107,7 @@ fn remote_line(lab: &Lab) -> String {
 }
 
 #[test]
-fn a_remote_node_runs_a_service_once_whatever_dies() {
+fn full_a_remote_node_runs_a_service_once_whatever_dies() {
     if !can_hold_a_lab() {
         return;
     }
