@@ -2,7 +2,7 @@
 //!
 //! Such an image can name any file of the host as its backing file, data file or extent, and a conversion would copy that file into
 //! a guest's disk. So only this process opens files: the source, the extents beside it, and the target. It refuses a header that
-//! names anything else. `qemu-img` decodes all but the simplest images without privileges, and reads and writes through two sockets that this process
+//! names anything else. `qemu-img` decodes all but raw disks and the usual VMDKs without privileges, and reads and writes through two sockets that this process
 //! serves. That also shows a read past the end of a cut-off image, which `qemu-img` would fill with zeros.
 
 mod disk;

@@ -140,8 +140,8 @@ impl Disk {
             let bytes = piece.bytes.min(limit - at);
             if piece.format == ImageFormat::Raw && format == DiskFormat::Raw {
                 copy_data(&piece.window.part(0, bytes.min(piece.window.bytes))?, *at, target, transfer)?;
-            } else if let Some(directory) = grains::directory(piece).filter(|_| format == DiskFormat::Raw) {
-                grains::copy(piece, directory, (*at, bytes), target, transfer)?;
+            } else if let Some(layout) = grains::layout(piece).filter(|_| format == DiskFormat::Raw) {
+                grains::copy(piece, layout, (*at, bytes), target, transfer)?;
             } else {
                 qemu::convert(piece, (*at, bytes.next_multiple_of(512)), format, target, transfer)?;
             }
