@@ -11,12 +11,12 @@ use hafen_client::{Client, SHORT_REPLY_TIMEOUT, SOCKET_PATH};
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::overlays;
-use hafen_operations::hypervisor::Overlay;
+use hafen_operations::hypervisor::{ForeignImage, ImageFormat, Overlay};
 use hafen_operations::{Cluster, Failure};
 use hafen_site_config::Site;
 use hafen_sys::Deadline;
 use hafen_vm_config::virtual_machines;
-use hafen_vm_definition::{Disk, PathRole, VmDefinition};
+use hafen_vm_definition::{Disk, PathRole, Tpm, VmDefinition};
 
 /// How long a comparison of CPUs is tried again. It outlasts a restart of either daemon.
 const CPU_WAIT: Duration = Duration::from_secs(10);
@@ -210,6 +210,32 @@ pub(crate) fn refuse_stale_disks(
     }
     found.first().map_or(Ok(()), |overlay| {
         refuse(format!("the disk {} has the newer overlay {}", overlay.base, overlay.file))
+    })
+}
+
+/// Returns another host that has this file.
+fn other_host_with(path: &str) -> Option<String> {
+    let (status, mut cluster) = (status()?, daemon()?);
+    let others = status.hosts.iter().filter(|host| host.name != status.host && host.is_member());
+    others.map(|host| host.name.clone()).find(|host| {
+        let mut file =
+            ForeignImage { format: Some(ImageFormat::Raw), ..ForeignImage::file(path, Some(host)) };
+        matches!(cluster.try_inspect_image(&mut file), Ok(Ok(_)))
+    })
+}
+
+/// Refuses a start for which libvirt would make a new TPM, although another host has the VM's. The cluster then tries the next host.
+///
+/// The bans for a TPM's state need a running VM, so one that was adopted while it was off has none.
+pub(crate) fn refuse_missing_tpm(vm: &VmDefinition) -> Result<(), AgentError> {
+    let Tpm::Emulated(path) = vm.tpm() else { return Ok(()) };
+    if Path::new(&path).exists() {
+        return Ok(());
+    }
+    other_host_with(&path).map_or(Ok(()), |host| {
+        Err(AgentError::generic(format!(
+            "the state of its TPM, {path}, is on {host} and not here. Start the VM there, or move that folder to shared storage"
+        )))
     })
 }
 

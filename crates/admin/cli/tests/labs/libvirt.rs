@@ -75,6 +75,11 @@ fn a_tpm_is_added_removed_and_taken_over() {
 }
 
 #[test]
+fn full_a_vm_gets_no_new_tpm_while_another_host_has_its_own() {
+    firmware::a_start_needs_the_state_that_another_host_has();
+}
+
+#[test]
 fn full_a_guest_keeps_its_tpm_when_it_is_taken_over_or_added_again() {
     firmware::keeps_its_state_when_taken_over();
 }

@@ -113,19 +113,16 @@ impl PreparedChange {
 
     /// Keeps a VM that is defined in a file off the hosts without the state of its TPM, where libvirt would silently start it with
     /// an empty or old one. Only the host that runs it is known to have the right state, so a stopped VM keeps its bans.
+    ///
+    /// That also ends live migration, which would take the state along. But each would leave an old copy for a failover to start from.
     fn update_tpm_bans(&mut self, subject: &Subject, answers: &OfferReplies) {
         let (id, needs) = (&subject.vm.id, needs_of(&subject.definition, subject.live()));
         let is_state = |need: &&Requirement| matches!(need, Requirement::Path(PathRole::Tpm, _));
-        let mut state: BTreeSet<Requirement> = needs.iter().filter(is_state).cloned().collect();
+        let state: BTreeSet<Requirement> = needs.iter().filter(is_state).cloned().collect();
         let homes: Vec<String> = subject.running.iter().map(|(host, _)| host.clone()).collect();
         let Some(whole) = answers.fit(&self.base, &needs, &homes) else { return };
         if !state.is_empty() && (!homes.contains(&whole.home) || whole.partly_checked.contains(&whole.home)) {
             return;
-        }
-        // A live migration takes the state along. A ban would prevent that, and a drain would have to stop the VM.
-        let guest = subject.live().unwrap_or(&subject.definition);
-        if subject.vm.allow_migrate && self.why_immovable(guest, &whole).is_none() {
-            state.clear();
         }
         let Some(fit) = answers.fit(&self.base, &state, &homes) else { return };
         for host in &self.hosts.all {

@@ -65,6 +65,7 @@ pub(super) fn start(vm: &mut VmContext) -> Result<(), AgentError> {
             let layers = [defined.disks.clone(), defined.snapshot_layers()].concat();
             shared_disks::refuse_disks_in_use(&layers, vm.deadline)?;
             cluster::refuse_stale_disks(&vm.parameters.resource, &defined, is_stored)?;
+            cluster::refuse_missing_tpm(&defined)?;
         }
         // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
         let xml = definition.xml;

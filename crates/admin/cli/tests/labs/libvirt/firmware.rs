@@ -221,6 +221,20 @@ pub(crate) fn is_added_removed_and_taken_over() -> Option<()> {
     Some(())
 }
 
+pub(crate) fn a_start_needs_the_state_that_another_host_has() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let device = "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm></devices>";
+    let config = fixture.define(1, |xml| xml.replace("</devices>", device));
+    let folder = "/var/lib/libvirt/swtpm/5d2c0a3e-0000-4000-8000-000000000001/tpm2";
+    fixture.run("host2", &format!("mkdir -p {folder} && echo state >{folder}/tpm2-00.permall"));
+    let start = format!(
+        "OCF_RESOURCE_INSTANCE=vm1 OCF_RESKEY_config={config} /usr/lib/ocf/resource.d/hafen/libvirt start"
+    );
+    fixture.refuses("host1", &start, 1, &["is on host2 and not here"]);
+    fixture.run("host1", &format!("test ! -e {folder}"));
+    Some(())
+}
+
 pub(crate) fn keeps_its_state_when_taken_over() -> Option<()> {
     let vm = Windows::started()?;
     let ([host, _], shared) = (vm.hosts("win"), vm.0.shared());
