@@ -225,9 +225,10 @@ pub(crate) fn with_virt_v2v() -> Option<()> {
     fixture.run("host1", "hafen vm start mail --wait");
     // The guest writes only once it has found and mounted its root.
     let host = fixture.host_of("host1", "mail");
-    until("the guest writes to its disk", || {
-        let counters = fixture.try_run(&host, "virsh domblkstat mail vda");
-        counters.contains("wr_bytes") && !counters.contains("wr_bytes 0")
+    let written = Deadline::after(BOOT_TIMEOUT).poll(|| {
+        let counters = fixture.try_run(&host, "sleep 2; virsh domblkstat mail vda");
+        (counters.contains("wr_bytes") && !counters.contains("wr_bytes 0")).then_some(())
     });
+    assert!(written.is_some(), "the guest never writes to its disk");
     Some(())
 }
