@@ -181,17 +181,28 @@ impl Fixture {
         history.beats.dedup_by(|one, other| one.boot == other.boot);
         assert_eq!(history.beats.len(), boots, "boots");
     }
+
+    /// Returns the last lines of each host's console, its status and its latest events.
+    pub(crate) fn describe_hosts(&self, console_lines: usize) -> String {
+        let describe = |host: &str| {
+            let log = fs::read_to_string(self.lab.layout().console(host)).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            let is_on = self.lab.power().is_on(host).unwrap_or(false);
+            let status = if is_on {
+                self.try_run(host, "hafen status; hafen events | tail -n 30")
+            } else {
+                String::new()
+            };
+            format!("== {host}\n{}\n{status}", lines[lines.len().saturating_sub(console_lines)..].join("\n"))
+        };
+        self.hosts().map(describe).collect::<Vec<_>>().join("\n")
+    }
 }
 
 impl Drop for Fixture {
     fn drop(&mut self) {
-        for host in self.hosts().filter(|_| std::thread::panicking()) {
-            let log = fs::read_to_string(self.lab.layout().console(host)).unwrap_or_default();
-            let lines: Vec<&str> = log.lines().collect();
-            println!("== {host}\n{}", lines[lines.len().saturating_sub(25)..].join("\n"));
-            if self.lab.power().is_on(host).unwrap_or(false) {
-                println!("{}", self.try_run(host, "hafen status; hafen events | tail -n 30"));
-            }
+        if std::thread::panicking() {
+            println!("{}", self.describe_hosts(25));
         }
     }
 }

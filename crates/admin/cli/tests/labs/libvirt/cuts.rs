@@ -4,14 +4,17 @@
 //! `HAFEN_CUTS` is a regular expression that chooses among those runs by their names, such as `Move: Power at after job end 1`.
 
 mod relay;
+mod series;
 
+use std::fs;
 use std::time::{Duration, Instant};
 
 use hafen_operations::Cluster;
-use hafen_operations::tasks::{Task, TaskState};
+use hafen_operations::tasks::{Task, TaskId, TaskState};
 use regex_lite::Regex;
 
 use self::relay::Relay;
+use self::series::Series;
 use super::writer::Writer;
 use crate::fixture::{TIMEOUT, until};
 use crate::support::wall_ms;
@@ -40,45 +43,106 @@ enum Fault {
 }
 
 impl Writer {
-    fn tasks_since(&self, host: &str, since_ms: u64) -> Option<Vec<Task>> {
-        let mut tasks = Cluster::of_daemon(self.lab.client(host, TIMEOUT).ok()?).tasks().ok()?;
-        tasks.retain(|task| task.created_ms >= since_ms);
-        tasks.sort_by_key(|task| task.created_ms);
-        Some(tasks)
+    fn cluster_of(&self, host: &str) -> Option<Cluster> {
+        Some(Cluster::of_daemon(self.lab.client(host, TIMEOUT).ok()?))
     }
 
-    /// Returns the first task since a time, once all of them have ended.
+    /// Waits until a host knows a task that was submitted since a time. Returns the first one.
     #[track_caller]
-    fn ended_task(&self, host: &str, since_ms: u64) -> Option<Task> {
-        let tasks = self.tasks_since(host, since_ms)?;
-        assert!(tasks.iter().all(|task| task.state != TaskState::Halted), "{tasks:#?}");
-        tasks.first().filter(|_| tasks.iter().all(|task| task.state.is_ended())).cloned()
+    fn task_since(&self, host: &str, since_ms: u64) -> TaskId {
+        let mut first = None;
+        until("the task is recorded", || {
+            let tasks =
+                self.cluster_of(host).and_then(|mut cluster| cluster.tasks().ok()).unwrap_or_default();
+            first = tasks
+                .into_iter()
+                .filter(|task| task.created_ms >= since_ms)
+                .min_by_key(|task| task.created_ms);
+            first.is_some()
+        });
+        first.expect("a task").id
     }
 
+    #[track_caller]
+    fn ended_task(&self, host: &str, id: TaskId) -> Option<Task> {
+        let task = self.cluster_of(host)?.task(id).ok()?;
+        assert_ne!(task.state, TaskState::Halted, "{task:#?}");
+        task.state.is_ended().then_some(task)
+    }
+
+    #[track_caller]
+    fn await_end(&self, host: &str, id: TaskId) -> Task {
+        let mut task = None;
+        until("the task ends", || {
+            task = self.ended_task(host, id);
+            task.is_some()
+        });
+        task.expect("a task")
+    }
+
+    /// Returns the first task since a time, once it has ended.
     #[track_caller]
     pub(super) fn await_task(&self, host: &str, since_ms: u64) -> Task {
-        until("the task ends", || self.ended_task(host, since_ms).is_some());
-        self.ended_task(host, since_ms).expect("a task")
+        self.await_end(host, self.task_since(host, since_ms))
     }
 
+    /// Returns the names of the snapshots, the oldest first.
     fn snapshots(&self) -> Vec<String> {
         let listed: Vec<serde_json::Value> =
             serde_json::from_str(&self.hafen("vm snapshot list vm1 --json")).expect("JSON");
         listed.iter().map(|snapshot| snapshot["name"].as_str().expect("a name").to_owned()).collect()
     }
 
+    #[track_caller]
+    fn change_snapshot(&self, verb: &str, name: &str) {
+        self.shell(&format!(
+            "timeout {} hafen vm snapshot {verb} vm1 {name} --yes --wait",
+            TIMEOUT.as_secs()
+        ));
+    }
+
+    /// Adds snapshots until there are `count`, with writes above each. Returns the names of all.
+    fn ensure_snapshots(&self, count: usize) -> Vec<String> {
+        let mut names = self.snapshots();
+        for name in ["a", "b"].map(str::to_owned) {
+            if names.len() < count && !names.contains(&name) {
+                self.change_snapshot("create", &name);
+                self.await_writes();
+                names.push(name);
+            }
+        }
+        names
+    }
+
+    fn delete_snapshots(&self) {
+        self.snapshots().iter().for_each(|name| self.change_snapshot("delete", name));
+    }
+
     fn pool_of_disk(&self) -> usize {
         self.stored_chains()[0].to_string().contains(&self.pool(1)).into()
     }
 
-    /// Deletes all snapshots, and waits until the disk is the only file in the pools.
-    fn clean_up(&self) {
-        for name in self.snapshots() {
-            self.hafen(&format!("vm snapshot delete vm1 {name} --yes --wait"));
-        }
-        let list =
-            format!("find {} {} -type f ! -name '.hafen-*' -o -name '*.part'", self.pool(0), self.pool(1));
-        until("no unused file is left", || self.shell(&list).lines().count() == 1);
+    /// Waits until the disk's layers are the only files in the pools.
+    #[track_caller]
+    fn await_no_unused_files(&self) {
+        let (layers, init) =
+            (1 + self.snapshots().len(), self.lab.power().init_of("host1").expect("it is on"));
+        let entries =
+            |pool| fs::read_dir(format!("/proc/{init}/root{}", self.pool(pool))).expect("a pool").flatten();
+        until("no unused file is left", || {
+            let names =
+                entries(0).chain(entries(1)).map(|entry| entry.file_name().to_string_lossy().into_owned());
+            names.filter(|name| !name.starts_with(".hafen-") || name.ends_with(".part")).count() == layers
+        });
+    }
+
+    /// Returns what a task can change between two calls to libvirt: the stored definition, libvirt's record, and the files.
+    fn fingerprint(&self, host: &str) -> String {
+        let folders = [0, 1, 2].map(|pool| self.pool(pool)).join(" ");
+        self.try_run(
+            host,
+            &format!("hafen vm show vm1; cat /run/libvirt/qemu/vm1.xml; find {folders} /run/hafen*"),
+        )
     }
 }
 
@@ -86,68 +150,68 @@ impl Writer {
 struct Run<'a> {
     writer: &'a Writer,
     operation: Operation,
-    command: String,
+    task: TaskId,
+    /// The snapshots before the task.
+    snapshots: Vec<String>,
     /// The pool to which the operation writes.
     pool: usize,
     /// The block to which the operation takes the guest back.
     rewinds_to: Option<u64>,
     boots: usize,
-    since_ms: u64,
+    /// The host of the VM and of the task, which gets the fault.
     host: &'static str,
+    other: &'static str,
 }
 
 impl<'a> Run<'a> {
-    /// Makes the snapshots or the backup that the operation needs.
-    fn prepare(writer: &'a Writer, operation: Operation) -> Self {
-        let create = |names: &[&str]| {
-            for name in names {
-                writer.hafen(&format!("vm snapshot create vm1 {name} --wait"));
-                writer.check();
-            }
-        };
-        let (mut pool, mut rewinds_to) = (writer.pool_of_disk(), None);
-        let command = match operation {
-            Operation::Create => "vm snapshot create vm1 a".to_owned(),
+    /// Makes the snapshots or the backup that the operation lacks, and submits its task on the VM's host.
+    fn start(writer: &'a Writer, operation: Operation) -> (Self, Relay) {
+        let snapshots = writer.ensure_snapshots(match operation {
+            Operation::DeleteBelow => 2,
+            Operation::DeleteTop | Operation::Revert => 1,
+            _ => 0,
+        });
+        let (command, pool) = match operation {
+            Operation::Create => ("vm snapshot create vm1 a".to_owned(), 0),
             Operation::DeleteTop | Operation::DeleteBelow => {
-                create(if operation == Operation::DeleteTop { &["a"] } else { &["a", "b"] });
-                "vm snapshot delete vm1 a --yes".to_owned()
+                (format!("vm snapshot delete vm1 {} --yes", snapshots[0]), 0)
             }
-            Operation::Revert => {
-                create(&["a"]);
-                rewinds_to = Some(writer.frozen_at());
-                "vm snapshot revert vm1 a --yes".to_owned()
-            }
+            Operation::Revert => (format!("vm snapshot revert vm1 {} --yes", snapshots[0]), 0),
             Operation::Move => {
-                pool = 1 - pool;
-                format!("vm disk move vm1 vda {} --yes", writer.pool(pool))
+                let pool = 1 - writer.pool_of_disk();
+                (format!("vm disk move vm1 vda {} --yes", writer.pool(pool)), pool)
             }
-            Operation::Backup => {
-                pool = super::backup_faults::POOL;
-                "backup run vm1".to_owned()
-            }
+            Operation::Backup => ("backup run vm1".to_owned(), super::backup_faults::POOL),
             Operation::Restore => {
                 if writer.freezes() == 0 {
                     writer.back_up();
+                    writer.await_writes();
                 }
-                rewinds_to = Some(writer.frozen_at());
-                "backup restore vm1 --in-place --delete-replaced --yes".to_owned()
+                ("backup restore vm1 --in-place --delete-replaced --yes".to_owned(), 0)
             }
         };
-        let (boots, since_ms, host) = (writer.boots(), wall_ms(), writer.host());
-        Self { writer, operation, command, pool, rewinds_to, boots, since_ms, host }
+        let rewinds_to =
+            matches!(operation, Operation::Revert | Operation::Restore).then(|| writer.frozen_at());
+        let (boots, since_ms, host, other) = (writer.boots(), wall_ms(), writer.host(), writer.other());
+        let relay = Relay::insert(writer, host);
+        writer.run(host, &format!("hafen {command} --detach"));
+        let task = writer.task_since(other, since_ms);
+        (Self { writer, operation, task, snapshots, pool, rewinds_to, boots, host, other }, relay)
     }
 
-    /// Submits the task on the VM's host, and lets it go on while `passes` accepts its points. Returns the relay if it is held.
-    fn until_held(&self, mut passes: impl FnMut(&str) -> bool) -> Option<Relay> {
-        let (mut relay, deadline) = (Relay::insert(self.writer, self.host), Instant::now() + 2 * TIMEOUT);
-        let other = self.writer.other();
-        self.writer.run(self.host, &format!("hafen {} --detach", self.command));
+    fn has_ended(&self) -> bool {
+        self.writer.ended_task(self.other, self.task).is_some()
+    }
+
+    /// Lets the task go on while `passes` accepts its points. Returns the relay if it is held.
+    fn until_held(&self, mut relay: Relay, mut passes: impl FnMut(&str) -> bool) -> Option<Relay> {
+        let deadline = Instant::now() + 2 * TIMEOUT;
         let is_held = loop {
-            assert!(Instant::now() < deadline, "the task does not end: {}", self.command);
+            assert!(Instant::now() < deadline, "the task does not end");
             match relay.held_at() {
                 Some(point) if passes(&point) => relay.release(),
                 Some(_) => break true,
-                None if self.writer.ended_task(other, self.since_ms).is_some() => break false,
+                None if self.has_ended() => break false,
                 None => {}
             }
         };
@@ -168,42 +232,37 @@ impl<'a> Run<'a> {
         drop(relay);
         if fault == Fault::FullPool {
             let filled = Instant::now();
-            until("the task has met the full pool", || {
-                filled.elapsed() > FULL_FOR || writer.ended_task(host, self.since_ms).is_some()
-            });
+            until("the task has met the full pool", || filled.elapsed() > FULL_FOR || self.has_ended());
             writer.free(self.pool);
         }
     }
 
-    /// Asserts that the cluster recovers without any command, and that the task has done what it reports.
-    fn verify(&self, fault: Option<Fault>) {
+    /// Asserts that the cluster recovers without any command, and that the task has done what it reports. Returns that report.
+    fn verify(&self, fault: Option<Fault>) -> String {
         let writer = self.writer;
-        writer.await_hosts();
-        let task = writer.await_task(self.host, self.since_ms);
-        println!(
-            "    {}: {}",
-            task.state.as_str(),
-            task.result.as_ref().map_or("", |result| &result.message)
-        );
+        let task = writer.await_end(self.other, self.task);
         let has_succeeded = task.state == TaskState::Succeeded;
         assert!(has_succeeded || fault.is_some(), "{task:#?}");
-        writer.hafen("crm_resource --wait");
+        writer.await_hosts();
         if let Some(block) = self.rewinds_to {
             writer.await_writes();
             assert_eq!(writer.accept_rewind(self.boots, &(block..=block)), has_succeeded, "back at {block}");
-        } else if fault != Some(Fault::Power) {
+        }
+        writer.check();
+        if self.rewinds_to.is_none() && fault != Some(Fault::Power) {
             assert_eq!(
                 (writer.boots(), writer.host()),
                 (self.boots, self.host),
                 "the guest is not restarted"
             );
         }
-        writer.check();
         assert!(!writer.is_frozen());
         match self.operation {
             Operation::Create => assert_eq!(writer.snapshots().len(), usize::from(has_succeeded)),
-            Operation::DeleteTop if has_succeeded => assert_eq!(writer.snapshots(), [""; 0]),
-            Operation::DeleteBelow if has_succeeded => assert_eq!(writer.snapshots(), ["b"]),
+            Operation::DeleteTop | Operation::DeleteBelow if has_succeeded => {
+                assert_eq!(writer.snapshots(), self.snapshots[1..])
+            }
+            Operation::Revert => assert_eq!(writer.snapshots(), self.snapshots),
             Operation::Move if has_succeeded => assert_eq!(writer.pool_of_disk(), self.pool),
             Operation::Backup => {
                 assert!(has_succeeded || fault == Some(Fault::FullPool), "a backup runs again: {task:#?}");
@@ -212,21 +271,31 @@ impl<'a> Run<'a> {
             }
             _ => {}
         }
-        writer.clean_up();
+        // The next run uses the snapshots that a success leaves. After a failure, one may be partly deleted.
+        if self.operation == Operation::Create || !has_succeeded {
+            writer.delete_snapshots();
+        }
+        writer.await_no_unused_files();
+        format!("task {}: {}", task.state.as_str(), task.result.unwrap_or_default().message)
     }
 }
 
-/// Runs an operation without a fault, and checks the stored chain at each of its points. Returns the points.
+/// Runs an operation without a fault, and checks the stored chain at each of its points. Returns the points, without those that
+/// are before a call and do not differ from the end of the previous call.
 fn walk(writer: &Writer, operation: Operation) -> Vec<String> {
-    let (run, mut points) = (Run::prepare(writer, operation), Vec::new());
-    run.until_held(|point| {
+    let (run, relay) = Run::start(writer, operation);
+    let (mut points, mut previous) = (Vec::<String>::new(), None::<String>);
+    run.until_held(relay, |point| {
         println!("{operation:?} is at {point}");
-        points.push(point.to_owned());
         if run.rewinds_to.is_none() {
             // A guest that is neither frozen nor paused writes some blocks in this time.
             std::thread::sleep(Duration::from_millis(200));
             writer.check_stored_chains();
         }
+        let is_repeated = point.starts_with("before")
+            && previous.as_ref().is_some_and(|then| *then == writer.fingerprint(run.host));
+        previous = point.starts_with("after").then(|| writer.fingerprint(run.host));
+        points.extend((!is_repeated).then(|| point.to_owned()));
         true
     });
     run.verify(None);
@@ -241,41 +310,60 @@ fn walk(writer: &Writer, operation: Operation) -> Vec<String> {
     points
 }
 
-fn start() -> Option<Writer> {
-    Writer::start("--disk 20M").inspect(Writer::add_fixed_data)
+/// Runs an operation with a fault at a point. Returns the task's report.
+fn cut(writer: &Writer, operation: Operation, fault: Fault, point: &str) -> String {
+    let (run, relay) = Run::start(writer, operation);
+    let Some(relay) = run.until_held(relay, |reached| reached != point) else {
+        // The number of steps depends on how long a task waits for a copy or a shutdown.
+        assert!(point.starts_with("step"), "{point} was not reached");
+        return format!("NOT REACHED, {}", run.verify(None));
+    };
+    run.inject(fault, relay);
+    run.verify(Some(fault))
 }
 
-fn cut_at_every_point(operation: Operation) {
-    let Some(writer) = start() else { return };
+/// Shows that nothing that the faults have left keeps the operation from working, or the layers from being merged.
+fn run_once_more(writer: &Writer, operation: Operation) -> String {
+    let (run, relay) = Run::start(writer, operation);
+    run.until_held(relay, |_| true);
+    let report = run.verify(None);
+    writer.delete_snapshots();
+    writer.check();
+    writer.await_no_unused_files();
+    report
+}
+
+fn start(operation: Operation) -> Option<Writer> {
+    let writer = Writer::start("--disk 20M").inspect(Writer::add_fixed_data)?;
     if matches!(operation, Operation::Backup | Operation::Restore) {
         writer.add_target();
     }
+    Some(writer)
+}
+
+fn cut_at_every_point(operation: Operation) {
     let chosen =
         Regex::new(&std::env::var("HAFEN_CUTS").unwrap_or_default()).expect("a pattern in HAFEN_CUTS");
-    let (points, mut cuts) = (walk(&writer, operation), 0);
-    for fault in [Fault::Power, Fault::Daemon, Fault::Helper, Fault::FullPool] {
-        let points = points.iter().filter(|point| fault != Fault::Helper || !point.starts_with("step"));
-        for point in points.filter(|point| chosen.is_match(&format!("{operation:?}: {fault:?} at {point}"))) {
-            println!("{operation:?}: {fault:?} at {point}");
-            let run = Run::prepare(&writer, operation);
-            let relay = run.until_held(|reached| reached != point);
-            // The number of steps depends on how long a task waits for a copy or a shutdown.
-            assert!(relay.is_some() || point.starts_with("step"), "{point} was not reached");
-            let injected = relay.map(|relay| run.inject(fault, relay)).map(|()| fault);
-            run.verify(injected);
-            cuts += usize::from(injected.is_some());
+    let Some(writer) = start(operation) else { return };
+    let points = walk(&writer, operation);
+    let mut series = Series::new(operation, writer);
+    series.print(&format!("{operation:?} has {} points: {}", points.len(), points.join(", ")));
+    // The faults take turns, because a lab delays the restart of a daemon that has died shortly before.
+    for point in &points {
+        for fault in [Fault::Power, Fault::Daemon, Fault::Helper, Fault::FullPool] {
+            let name = format!("{operation:?}: {fault:?} at {point}");
+            if chosen.is_match(&name) && (fault != Fault::Helper || !point.starts_with("step")) {
+                series.attempt(&name, |writer| cut(writer, operation, fault, point));
+            }
         }
     }
-    // Nothing that the faults have left keeps the operation from working.
-    let last = Run::prepare(&writer, operation);
-    last.until_held(|_| true);
-    last.verify(None);
-    println!("{operation:?}: {cuts} faults at {} points", points.len());
+    series.attempt(&format!("{operation:?} without a fault"), |writer| run_once_more(writer, operation));
+    series.finish();
 }
 
 #[test]
 fn the_stored_chain_has_all_writes_at_every_step() {
-    let Some(writer) = start() else { return };
+    let Some(writer) = start(Operation::Create) else { return };
     for operation in [Operation::Create, Operation::DeleteTop, Operation::Move] {
         walk(&writer, operation);
     }

@@ -132,7 +132,8 @@ impl Writer {
         let fixture = fixture.expect("the hosts start")?;
         fs::copy(kernel, fixture.lab.layout().guest().join("writer")).expect("guest/build.sh makes it");
         let writer = Self { fixture, pools, rewinds: Mutex::default() };
-        writer.form_cluster();
+        // No test splits these hosts, so fencing needs no delay against a race.
+        writer.lab.form_cluster("", "--delay 0").expect("a cluster");
         Some(writer)
     }
 
@@ -204,7 +205,13 @@ impl Writer {
     }
 
     fn lines_with(&self, word: &str) -> Vec<Line> {
-        self.log().into_iter().filter(|line| line.word == word).collect()
+        let log = fs::read(self.lab.layout().guest_serial("vm1")).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        // The log gets long, and nearly all of it is acknowledgements.
+        log.lines()
+            .filter(|line| line.starts_with(word))
+            .flat_map(|line| parse_log(line.as_bytes()))
+            .collect()
     }
 
     /// Returns the last block that the guest saw acknowledged.
@@ -336,33 +343,46 @@ impl Writer {
         self.lab.await_libvirt().expect("libvirtd answers");
         self.hafen("crm_resource --wait");
     }
+
+    /// Returns the guest's boots, the latest task with its log, and the files in the pools.
+    pub(super) fn describe_vm(&self) -> String {
+        let tasks = "hafen task list | tail -n 5; hafen task show $(hafen task list | grep -o '^[0-9a-f]\\{8\\}' | tail -n 1)";
+        let host = self.hosts().find(|host| self.lab.power().is_on(host).unwrap_or(false));
+        let state = host.map(|host| {
+            self.try_run(host, &format!("{tasks}; ls -lA {}/pool*", self.pools.path().display()))
+        });
+        format!(
+            "boots: {:?}\nlast line: {:?}\n{}",
+            self.lines_with("START"),
+            self.last_line(),
+            state.unwrap_or_default()
+        )
+    }
+
+    /// With `HAFEN_KEEP`, waits while somebody inspects the lab.
+    pub(super) fn keep_if_asked(&self) {
+        if std::env::var_os("HAFEN_KEEP").is_none() {
+            return;
+        }
+        let (layout, kept) = (self.lab.layout(), self.pools.path().join("kept"));
+        println!(
+            "{} lab exec --lab {} host1 -- COMMAND",
+            layout.executable().display(),
+            layout.root().display()
+        );
+        println!("To end the lab: rm {}", kept.display());
+        let _ = fs::write(&kept, "");
+        for _ in (0..KEPT_FOR.as_secs()).take_while(|_| kept.exists()) {
+            std::thread::sleep(Duration::from_secs(1));
+        }
+    }
 }
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        if !std::thread::panicking() {
-            return;
-        }
-        println!("boots: {:?}\nlast line: {:?}", self.lines_with("START"), self.last_line());
-        for host in self.hosts().filter(|host| self.lab.power().is_on(host).unwrap_or(false)).take(1) {
-            let tasks = "hafen task list; hafen task show $(hafen task list | grep -o '^[0-9a-f]\\{8\\}' | tail -n 1)";
-            println!(
-                "{}",
-                self.try_run(host, &format!("{tasks}; ls -lA {}/pool*", self.pools.path().display()))
-            );
-        }
-        if std::env::var_os("HAFEN_KEEP").is_some() {
-            let (layout, kept) = (self.lab.layout(), self.pools.path().join("kept"));
-            println!(
-                "{} lab exec --lab {} host1 -- COMMAND",
-                layout.executable().display(),
-                layout.root().display()
-            );
-            println!("To end the lab: rm {}", kept.display());
-            let _ = fs::write(&kept, "");
-            for _ in (0..KEPT_FOR.as_secs()).take_while(|_| kept.exists()) {
-                std::thread::sleep(Duration::from_secs(1));
-            }
+        if std::thread::panicking() {
+            println!("{}", self.describe_vm());
+            self.keep_if_asked();
         }
     }
 }
