@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread;
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, UNIX_EPOCH};
 
 use fuser::consts::FOPEN_DIRECT_IO;
@@ -72,7 +72,7 @@ pub(super) struct Tree {
     pub(super) failure: OnceLock<(String, io::Error)>,
     transfer: Arc<Transfer>,
     /// The data of each open file, by its handle.
-    open: Mutex<BTreeMap<u64, Vec<u8>>>,
+    open: Mutex<BTreeMap<u64, Arc<Vec<u8>>>>,
 }
 
 impl Tree {
@@ -80,7 +80,7 @@ impl Tree {
         Self { items, failure: OnceLock::new(), transfer, open: Mutex::default() }
     }
 
-    fn open_files(&self) -> MutexGuard<'_, BTreeMap<u64, Vec<u8>>> {
+    fn open_files(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Vec<u8>>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -144,16 +144,32 @@ impl Tree {
         })
     }
 
-    fn content(&self, node: Node) -> Option<Vec<u8>> {
-        let Node::Piece(item, piece) = node else { return Some(vec![0; PIECE_BYTES as usize]) };
+    /// Reads a file and replies. It hashes a piece after that, while restic is busy with it.
+    fn open_file(&self, node: Node, handle: u64, reply: ReplyOpen) {
+        let opened = |data: Arc<Vec<u8>>, reply: ReplyOpen| {
+            self.open_files().insert(handle, data);
+            reply.opened(handle, FOPEN_DIRECT_IO);
+        };
+        let Node::Piece(item, piece) = node else {
+            return opened(Arc::new(vec![0; PIECE_BYTES as usize]), reply);
+        };
         // After an error, the connection's next reply could be that of another request.
         if self.failure.get().is_some() {
-            return None;
+            return reply.error(UNREADABLE);
         }
         let item = &self.items[item];
-        let data = item.read(piece).map_err(|error| self.failure.set((item.name.clone(), error))).ok()?;
-        let _ = self.transfer.advance(data.len() as u64);
-        Some(data)
+        let fail = |error: io::Error| drop(self.failure.set((item.name.clone(), error)));
+        match item.read(piece).map(Arc::new) {
+            Ok(data) => {
+                let _ = self.transfer.advance(data.len() as u64);
+                opened(data.clone(), reply);
+                item.record_hash(piece, &data).unwrap_or_else(fail);
+            }
+            Err(error) => {
+                fail(error);
+                reply.error(UNREADABLE);
+            }
+        }
     }
 }
 
@@ -164,6 +180,8 @@ fn link() -> String {
 struct Server {
     tree: Arc<Tree>,
     last_handle: u64,
+    /// The threads that read and hash the open files, by their handles.
+    readers: BTreeMap<u64, JoinHandle<()>>,
 }
 
 impl Filesystem for Server {
@@ -207,12 +225,16 @@ impl Filesystem for Server {
     fn open(&mut self, _: &Request<'_>, inode: u64, _: i32, reply: ReplyOpen) {
         self.last_handle += 1;
         let (tree, handle) = (self.tree.clone(), self.last_handle);
-        thread::spawn(move || match tree.content(Node::of(inode)) {
-            Some(data) => {
-                tree.open_files().insert(handle, data);
-                reply.opened(handle, FOPEN_DIRECT_IO);
-            }
-            None => reply.error(UNREADABLE),
+        self.readers.retain(|_, reader| !reader.is_finished());
+        self.readers.insert(handle, thread::spawn(move || tree.open_file(Node::of(inode), handle, reply)));
+    }
+
+    /// Holds up the closing of a file until it is hashed. So all hashes exist when restic ends, and no pieces pile up in memory.
+    fn flush(&mut self, _: &Request<'_>, _: u64, handle: u64, _: u64, reply: ReplyEmpty) {
+        let Some(reader) = self.readers.remove(&handle) else { return reply.ok() };
+        thread::spawn(move || {
+            let _ = reader.join();
+            reply.ok();
         });
     }
 
@@ -259,9 +281,8 @@ impl Mount {
         let options = CString::new(format!("fd={},rootmode=40000,user_id=0,group_id=0", device.as_raw_fd()))?;
         let flags = MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
         mount("hafen-backup", folder, "fuse", flags, options.as_c_str())?;
-        thread::spawn(move || {
-            Session::from_fd(Server { tree, last_handle: 0 }, device.into(), SessionACL::Owner).run()
-        });
+        let server = Server { tree, last_handle: 0, readers: BTreeMap::new() };
+        thread::spawn(move || Session::from_fd(server, device.into(), SessionACL::Owner).run());
         Ok(Self(folder.to_owned()))
     }
 }

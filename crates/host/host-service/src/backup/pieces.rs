@@ -21,6 +21,7 @@ pub(super) const ZEROS_FILE: &str = "zeros";
 const STATUS_ZERO: u64 = 2;
 const STATUS_DIRTY: u64 = 1;
 const ENTRY_BYTES: u64 = 41;
+const ZEROS: &[u8] = &[0; 4096];
 
 pub(super) type Hash = [u8; 32];
 
@@ -179,15 +180,20 @@ impl Item {
         Entry::read(&self.table, piece)
     }
 
-    /// Reads a piece, and records its hash.
     pub(super) fn read(&self, piece: u64) -> io::Result<Vec<u8>> {
         let (at, bytes) = (piece * PIECE_BYTES, piece_bytes(self.bytes, piece));
-        let data = match &mut *self.source.lock().unwrap_or_else(PoisonError::into_inner) {
-            Source::Nbd(nbd) => nbd.read(at, bytes)?,
-            Source::Memory(data) => data[at as usize..][..bytes as usize].to_vec(),
-        };
-        Entry { hash: hash(&data), ..self.entry(piece)? }.write(&self.table, piece)?;
-        Ok(data)
+        match &mut *self.source.lock().unwrap_or_else(PoisonError::into_inner) {
+            Source::Nbd(nbd) => nbd.read(at, bytes),
+            Source::Memory(data) => Ok(data[at as usize..][..bytes as usize].to_vec()),
+        }
+    }
+
+    /// Records the hash of a piece that was read. A volume has no holes, so many of its pieces are zeros.
+    pub(super) fn record_hash(&self, piece: u64, data: &[u8]) -> io::Result<()> {
+        let is_zeros =
+            data.len() as u64 == PIECE_BYTES && data.chunks(ZEROS.len()).all(|block| block == ZEROS);
+        Entry { hash: if is_zeros { *ZEROS_HASH } else { hash(data) }, ..self.entry(piece)? }
+            .write(&self.table, piece)
     }
 
     /// Writes the list of hashes into a folder. Fails if restic has skipped a changed piece.
