@@ -1,7 +1,7 @@
 //! Makes, lists, checks and removes backups in a restic repository.
 //!
 //! A job is two detached processes. The worker reads the disks and runs restic, so it can hang on either. The supervisor touches
-//! neither: it kills the worker when the job must end, and then releases the VM. If it is killed too, [`sweep`] starts another.
+//! neither: it kills the worker when the job must end, and then releases the VM. If it is killed too, [`sweep`] or the monitor of a VM starts another.
 
 mod catalog;
 mod mount;
@@ -17,28 +17,25 @@ mod supervisor;
 mod tests;
 mod worker;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::thread;
 use std::time::Duration;
 
-use hafen_hypervisor::backup::{Record, STOP, SUBJECT, Subject};
+use hafen_hypervisor::backup::{
+    ORDER, Record, STOP, SUBJECT, SUPERVISOR_VARIABLE, Subject, replace_lost_supervisors,
+};
 use hafen_operations::hypervisor::{
     BackupError, BackupErrorKind, BackupJob, BackupProgress, CancelBackupJob, ListBackups, ListedBackup,
     OpenRepository, ReadManifest, Repository, RunBackupJob,
 };
-use hafen_sys::CommandHooks;
 use hafen_vm_definition::VmDefinition;
 use serde::{Deserialize, Serialize};
 
 use self::restic::Restic;
 use crate::methods::Methods;
 
-/// These make `hafen hypervisor` a process of the job with this token.
-const SUPERVISOR_VARIABLE: &str = "HAFEN_BACKUP_SUPERVISOR";
+/// Makes `hafen hypervisor` the worker of the job with this token.
 const WORKER_VARIABLE: &str = "HAFEN_BACKUP_WORKER";
 /// Has restic's cache, the folders of running jobs, and the hashes of each VM's last backup.
 const CACHE_DIR: &str = "/var/cache/hafen-backup";
@@ -52,8 +49,6 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(25);
 /// The record of a job is kept for this long after its end.
 const RECORD_LIFETIME: Duration = Duration::from_secs(3600);
 
-/// Holds the [`Order`] with its secrets, until the job has ended and left nothing behind.
-const ORDER: &str = "order.json";
 /// Is written at each call for the job.
 const POLLED: &str = "polled";
 const PROGRESS: &str = "progress.json";
@@ -113,28 +108,11 @@ fn scratch_folder(record: &Record) -> PathBuf {
     Path::new(SCRATCH_DIR).join(record.token())
 }
 
-fn job_process(variable: &str, record: &Record) -> Command {
-    let mut command = Command::new("/proc/self/exe");
-    command.arg0("hafen").arg("hypervisor").env(variable, record.token()).current_dir("/");
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    command
-}
-
-/// Starts a supervisor. It gets the lock as its standard input, so the lock is never free in between.
-fn launch(record: &Record, lock: File) -> io::Result<()> {
-    let mut child = job_process(SUPERVISOR_VARIABLE, record).stdin(lock).new_session().spawn()?;
-    thread::spawn(move || child.wait());
-    Ok(())
-}
-
 /// Starts a supervisor for each job that has lost its own, and removes old records. It never waits.
 pub(crate) fn sweep() {
-    for record in Record::all() {
-        if record.has(ORDER) {
-            if let Ok(Some(lock)) = record.lock(Duration::ZERO) {
-                let _ = launch(&record, lock);
-            }
-        } else if age(&record.0).is_some_and(|age| age > RECORD_LIFETIME) {
+    replace_lost_supervisors();
+    for record in Record::all().filter(|record| !record.has(ORDER)) {
+        if age(&record.0).is_some_and(|age| age > RECORD_LIFETIME) {
             let _ = fs::remove_dir_all(&record.0);
         }
     }
@@ -162,7 +140,7 @@ fn run(RunBackupJob { token, repository, job }: RunBackupJob) -> io::Result<Back
             return Ok(BackupProgress::Failed(error));
         }
         begin(&record, &Order { repository, job })?;
-        launch(&record, lock)?;
+        record.launch(lock)?;
     }
     let has_ended = record.lock(REPLY_WAIT)?.is_some() && !record.has(ORDER);
     let is_final = has_ended || age(&record.0.join(RESULT)).is_some_and(|age| age > RELEASE_WAIT);

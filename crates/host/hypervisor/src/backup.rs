@@ -6,17 +6,21 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread;
 use std::time::Duration;
 
 use hafen_cib::{Document, Element};
 use hafen_operations::hypervisor::{BackupError, BackupErrorKind};
-use hafen_sys::{Deadline, Fsync};
+use hafen_sys::{CommandHooks, Deadline, Fsync};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::libvirt::QEMU_URI;
 use crate::libvirt::client::Client;
+use crate::libvirt::guest::AGENT_CHANNEL;
 use crate::libvirt::identity::DomainIdentity;
 use crate::libvirt::qemu::STATUS_DIR;
 use crate::libvirt::wire::CallError;
@@ -24,6 +28,10 @@ use crate::libvirt::wire::CallError;
 const RECORDS_DIR: &str = "/run/hafen-backup";
 /// The longest wait for a backup to end.
 const END_WAIT: Duration = Duration::from_secs(10);
+/// Makes `hafen hypervisor` the supervisor of the job with this token.
+pub const SUPERVISOR_VARIABLE: &str = "HAFEN_BACKUP_SUPERVISOR";
+/// Holds the job's order with its secrets, until the job has ended and left nothing behind.
+pub const ORDER: &str = "order.json";
 /// Holds the [`Subject`], until the job has released it.
 pub const SUBJECT: &str = "subject.json";
 /// Holds the [`BackupError`] with which the job is to end.
@@ -93,6 +101,21 @@ impl Record {
         Ok(Deadline::after(wait).poll(|| file.try_lock().ok()).map(|()| file))
     }
 
+    /// Returns the command for a process of this job. `variable` selects which.
+    pub fn process(&self, variable: &str) -> Command {
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0("hafen").arg("hypervisor").env(variable, self.token()).current_dir("/");
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command
+    }
+
+    /// Starts a supervisor. It gets the lock as its standard input, so the lock is never free in between.
+    pub fn launch(&self, lock: File) -> io::Result<()> {
+        let mut child = self.process(SUPERVISOR_VARIABLE).stdin(lock).new_session().spawn()?;
+        thread::spawn(move || child.wait());
+        Ok(())
+    }
+
     /// Asks the job to end with this error, unless it has another.
     pub fn stop(&self, error: &BackupError) -> io::Result<()> {
         if self.has(STOP) { Ok(()) } else { self.save(STOP, error) }
@@ -135,6 +158,8 @@ pub struct DomainStatus {
     pub folder: PathBuf,
     /// QEMU's name for the top layer of each disk, by the disk's name in the guest.
     pub nodes: BTreeMap<String, String>,
+    /// QEMU's name for the serial port of the guest's agent.
+    pub agent_port: Option<String>,
 }
 
 impl DomainStatus {
@@ -155,12 +180,29 @@ impl DomainStatus {
         };
         let server = root.child("backups").and_then(|all| all.child("domainbackup")?.child("server"));
         let has_backup = root.child("backups").is_some_and(|all| all.child("domainbackup").is_some());
+        let devices = root.child("domain")?.child("devices")?;
+        let agent = devices
+            .children_named("channel")
+            .find(|channel| value(channel.child("target"), "name").as_deref() == Some(AGENT_CHANNEL));
         Some(Self {
             job: value(root.child("job"), "async").filter(|job| job != "none"),
             backup_socket: has_backup.then(|| value(server, "socket").unwrap_or_default()),
             folder: value(root.child("libDir"), "path")?.into(),
-            nodes: root.child("domain")?.child("devices")?.children_named("disk").filter_map(node).collect(),
+            nodes: devices.children_named("disk").filter_map(node).collect(),
+            agent_port: value(agent.and_then(|channel| channel.child("alias")), "name"),
         })
+    }
+}
+
+/// Starts a supervisor for each job that has lost its own, which ends that job. It never waits.
+///
+/// Without one, the job's scratch files could fill their file system, and fail the guest's writes. So both the daemon's helpers
+/// and the VMs' monitors call this, and the executor runs those without the daemon.
+pub fn replace_lost_supervisors() {
+    for record in Record::all().filter(|record| record.has(ORDER)) {
+        if let Ok(Some(lock)) = record.lock(Duration::ZERO) {
+            let _ = record.launch(lock);
+        }
     }
 }
 

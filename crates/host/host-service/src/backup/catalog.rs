@@ -1,6 +1,7 @@
 //! The backups in a repository. Each is two of restic's snapshots with the same tag `backup=ID`: the data, and then the manifest.
 //!
 //! restic also stores a snapshot when it could not read a file. So only the manifest, which follows a complete read, makes a backup.
+//! Each snapshot has the path of its own job, so with restic's default grouping, no `restic forget --keep-...` removes one of the two.
 
 use std::collections::BTreeSet;
 
@@ -94,6 +95,18 @@ fn manifests(all: &[Snapshot]) -> (Vec<&Snapshot>, Vec<&Snapshot>) {
         .partition(|one| one.number("bytes") == 0 || data.contains(one.tag("backup")))
 }
 
+/// Returns the manifests without data: those that are the newest of their VM, and the others. The first are damage, because the
+/// status still counts them as good. The others are the rest of a backup that somebody has removed.
+fn manifests_without_data(all: &[Snapshot]) -> (Vec<&Snapshot>, Vec<&Snapshot>) {
+    manifests(all).1.into_iter().partition(|one| {
+        !all.iter().rev().any(|other| {
+            other.is(MANIFEST_TAG)
+                && ["name", "owner"].iter().all(|tag| other.tag(tag) == one.tag(tag))
+                && other.number("time") > one.number("time")
+        })
+    })
+}
+
 pub(super) fn list(restic: &Restic<'_>, name: Option<&str>) -> Outcome<Vec<ListedBackup>> {
     let all = snapshots(restic)?;
     // restic lists the oldest first, which decides within a second.
@@ -118,7 +131,9 @@ pub(super) fn forget(restic: &Restic<'_>, backups: &[String], prunes: bool) -> O
     let is_orphan = |one: &Snapshot| {
         !complete.contains(one.tag("backup")) && one.number("time") + ORPHAN_LIFETIME_S < now_s
     };
-    let is_meant = |one: &&Snapshot| backups.iter().any(|id| id == one.tag("backup")) || is_orphan(one);
+    let leftovers = manifests_without_data(&all).1.into_iter().map(|one| one.tag("backup"));
+    let removed: BTreeSet<&str> = backups.iter().map(String::as_str).chain(leftovers).collect();
+    let is_meant = |one: &&Snapshot| removed.contains(one.tag("backup")) || is_orphan(one);
     // The manifests go first, so that an interruption leaves no backup without its data.
     for kind in [MANIFEST_TAG, DATA_TAG] {
         let ids: Vec<&str> =
@@ -135,12 +150,12 @@ pub(super) fn verify(restic: &Restic<'_>, reads_data: bool) -> Outcome<()> {
         if reads_data { &["check", "--quiet", "--read-data"] } else { &["check", "--quiet"] };
     restic.change(arguments, None, &|| false)?;
     let all = snapshots(restic)?;
-    match manifests(&all).1.first() {
+    match manifests_without_data(&all).0.first() {
         None => Ok(()),
         Some(one) => Err(hafen_operations::hypervisor::BackupError::new(
             BackupErrorKind::Damaged,
             format!(
-                "the data of the backup {} of {} was removed from the repository. Remove the rest with `restic forget {}`",
+                "the data of the newest backup {} of {} was removed from the repository. Back the VM up again, or remove the rest with `restic forget {}`",
                 one.tag("backup"),
                 one.tag("name"),
                 one.id

@@ -43,8 +43,6 @@ const AGENT_START_TIME: Duration = Duration::from_secs(120);
 const AGENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waits for the agent of a guest that may still be booting. It holds no lock, so the supervisor can end the worker at any time.
-///
-/// libvirtd can miss an agent that connects during a backup. Then later backups could not freeze the guest either.
 pub(super) fn await_agent(vm: &VmDefinition) {
     let identity = DomainIdentity { name: vm.name.clone(), uuid: None };
     let Some(uptime) = recorded::uptime(&identity) else { return };
@@ -53,6 +51,27 @@ pub(super) fn await_agent(vm: &VmDefinition) {
     while !end.has_passed() && RecordedDomain::read(&identity, None).is_some_and(lacks_agent) {
         thread::sleep(AGENT_POLL_INTERVAL);
     }
+}
+
+/// Ends the job when the guest's agent connects or disconnects, as at a reboot. The task then runs it again.
+///
+/// libvirtd cannot handle that event during a backup, and drops it after 30 s. It would then have no agent until the VM's next
+/// start, so no later backup or snapshot would be frozen.
+fn end_when_agent_changes(record: Record, domain: &Domain, port: String) -> Result<(), CallError> {
+    let mut client = Client::open(QEMU_URI, deadline())?;
+    client.watch_ports(domain)?;
+    let error = interrupted(format!("the guest agent of {} has connected or disconnected", domain.name));
+    thread::spawn(move || {
+        // A libvirtd that restarts asks QEMU for the port's state.
+        while let Ok(has_changed) = client.until(deadline()).has_port_changed(&port) {
+            if has_changed {
+                return record.stop(&error);
+            }
+            thread::sleep(AGENT_POLL_INTERVAL);
+        }
+        Ok(())
+    });
+    Ok(())
 }
 
 /// Returns the items of a VM's firmware state, each with its file or volume.
@@ -248,6 +267,9 @@ pub(super) fn back_up(
     let parent = backup.parent().map(str::to_owned);
     let usable = qemu.renew_bitmaps(&nodes, &backup.listed.id, parent.as_deref()).map_err(failed)?;
     if !disks.is_empty() {
+        if let Some(port) = status.agent_port.clone() {
+            end_when_agent_changes(record.clone(), &qemu.domain, port).map_err(failed)?;
+        }
         create_scratch_folder(&scratch_folder(record), &status.folder)?;
         backup.listed.consistency = qemu.begin(&disks, &scratch_folder(record))?;
     }
@@ -257,11 +279,8 @@ pub(super) fn back_up(
         .ok_or_else(busy)?;
     drop(lock);
     for (item, path) in firmware_items(vm) {
-        backup.add(
-            item,
-            Source::Memory(read_firmware(path).map_err(|error| unreadable(path, &error))?),
-            None,
-        )?;
+        let state = read_firmware(path).map_err(|error| unreadable(path, &error))?;
+        backup.add(item, Source::Memory(state), None)?;
     }
     for (item, disk) in &disks {
         let source =

@@ -20,7 +20,7 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::{
     ACTIVITY, JobResult, ORDER, Outcome, POLLED, RESULT, SCRATCH_DIR, WORKER_VARIABLE, age, interrupted,
-    job_process, scratch_folder, work_folder,
+    scratch_folder, work_folder,
 };
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(50);
@@ -83,7 +83,7 @@ fn remove_stale_folders(record: &Record) {
 fn start(record: &Record) -> io::Result<Child> {
     record.save(PID, &0)?;
     remove_stale_folders(record);
-    let mut command = job_process(WORKER_VARIABLE, record);
+    let mut command = record.process(WORKER_VARIABLE);
     command.new_process_group().die_with_parent(Signal::KILL);
     let worker =
         hafen_sys::spawn_in_new(command, Namespaces { mount: true, network: false, ..Namespaces::NETWORK })?;

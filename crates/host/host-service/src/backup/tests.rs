@@ -1,7 +1,9 @@
 //! Backs up image files into a real repository, without a VM.
 
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::os::unix::fs::MetadataExt;
+use std::process::Command;
 
 use hafen_operations::hypervisor::{BackupOrder, NewFile};
 use hafen_test_support::{require, require_program, require_root, test_process};
@@ -167,6 +169,28 @@ fn a_backup_without_its_manifest_or_its_parent_loses_nothing() {
     assert_eq!(next.read_bytes, 13 * MIB);
     fixture.restore(&next.id, "new.raw", DiskFormat::Raw).expect("restored");
     fixture.run("qemu-img compare -f qcow2 -F raw disk.qcow2 new.raw");
+}
+
+#[test]
+fn full_restics_own_retention_leaves_no_half_backup() {
+    let Some(fixture) = Fixture::new("full_restics_own_retention_leaves_no_half_backup") else { return };
+    let restic = fixture.restic();
+    restic.open(true).expect("created");
+    let [first, second] = [(); 2].map(|()| fixture.back_up(false, || Ok(())).expect("a backup"));
+    let snapshots = || fs::read_dir(fixture.path("repository/snapshots")).expect("a folder").count();
+    fixture.run("restic forget --keep-last 1");
+    assert_eq!(catalog::list(&restic, None), Ok(vec![second.clone(), first]));
+
+    fixture.run("restic forget --tag name=web --group-by '' --keep-last 3");
+    assert_eq!((catalog::list(&restic, None), snapshots()), (Ok(vec![second]), 3));
+    assert_eq!(catalog::verify(&restic, false), Ok(()));
+    catalog::forget(&restic, &[], false).expect("cleaned");
+    assert_eq!(snapshots(), 2);
+
+    fixture.run("restic forget --tag name=web --group-by '' --keep-last 1");
+    catalog::forget(&restic, &[], false).expect("cleaned");
+    assert_eq!(catalog::list(&restic, None), Ok(Vec::new()));
+    assert_eq!(kind(catalog::verify(&restic, false)), BackupErrorKind::Damaged);
 }
 
 #[test]

@@ -45,7 +45,7 @@ const TIMEOUT: Duration = Duration::from_millis(6500);
 const FAILURE_PAUSE: Duration = Duration::from_secs(30);
 /// Folder with an empty file for each domain whose agent has failed.
 const FAILURES_DIR: &str = "/run/hafen/guest-agents";
-pub(super) const AGENT_CHANNEL: &str = "org.qemu.guest_agent.0";
+pub(crate) const AGENT_CHANNEL: &str = "org.qemu.guest_agent.0";
 
 /// Reports the guests that libvirt runs with QEMU on this host.
 pub fn read(ReadGuests { vm }: ReadGuests) -> Result<BTreeMap<String, GuestReport>, String> {

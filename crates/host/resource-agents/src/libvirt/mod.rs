@@ -38,6 +38,9 @@ pub(crate) fn main(action: &str) -> i32 {
 }
 
 fn act(action: &str) -> Result<i32, AgentError> {
+    if action == "monitor" {
+        hafen_hypervisor::backup::replace_lost_supervisors();
+    }
     let variable = |name: &str| std::env::var(name).ok();
     let (parameters, verdict) = Parameters::from_variables(variable);
     let mut vm = VmContext::new(parameters, OperationMeta::from_variables(variable));

@@ -3,16 +3,39 @@
 use serde_json::{Value, json};
 
 use super::{Client, Domain};
-use crate::libvirt::wire::{CallError, QEMU_PROGRAM};
+use crate::libvirt::wire::{Arguments, CallError, QEMU_PROGRAM};
 
 const BACKUP_BEGIN: u32 = 421;
-/// A procedure of [`QEMU_PROGRAM`].
+/// Procedures of [`QEMU_PROGRAM`].
 const MONITOR_COMMAND: u32 = 1;
+const REGISTER_FOR_MONITOR_EVENTS: u32 = 4;
+const MONITOR_EVENT: u32 = 6;
 
 impl Client {
     /// Begins a backup without a checkpoint. It lasts until [`Self::abort_job`].
     pub fn begin_backup(&mut self, domain: &Domain, xml: &str) -> Result<(), CallError> {
         self.0.call(BACKUP_BEGIN, domain.arguments().text(xml).optional(None).number(0)).map(drop)
+    }
+
+    /// Subscribes to QEMU's reports that the guest has opened or closed a serial port. Make no further call on this connection.
+    pub fn watch_ports(&mut self, domain: &Domain) -> Result<(), CallError> {
+        let arguments =
+            domain.after(Arguments::default().number(1)).optional(Some("VSERPORT_CHANGE")).number(0);
+        self.0.call_program(QEMU_PROGRAM, REGISTER_FOR_MONITOR_EVENTS, arguments).map(drop)
+    }
+
+    /// Whether one of the reports that have arrived is about this port.
+    pub fn has_port_changed(&mut self, port: &str) -> Result<bool, CallError> {
+        while let Some((MONITOR_EVENT, mut body)) = self.0.next_event()? {
+            let (_callback, _domain, _event) = (body.number()?, Domain::read(&mut body)?, body.text()?);
+            let (_seconds, _microseconds, has_details) = (body.long()?, body.number()?, body.number()? != 0);
+            if has_details
+                && serde_json::from_str::<Value>(&body.text()?).is_ok_and(|details| details["id"] == port)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Runs a command of QEMU's monitor, and returns its result. libvirt has no calls for bitmaps that are only in memory.
