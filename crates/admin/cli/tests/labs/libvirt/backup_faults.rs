@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
 
 use hafen_operations::hypervisor::ListedBackup;
+use hafen_sys::Signal;
 
 use super::writer::Writer;
 use crate::fixture::until;
@@ -131,6 +133,35 @@ impl Writer {
         assert!(self.try_run("host1", "hafen status").contains("vault has failed"));
         self.back_up_and_check();
         until("the problem is gone", || !self.try_run("host1", "hafen status").contains("vault has failed"));
+        // Until then, another failure would be no new alert.
+        let file = format!("{}/alerts", self.shared());
+        until("the alert ends", || {
+            fs::read_to_string(&file).is_ok_and(|alerts| alerts.contains("on vault is over"))
+        });
+    }
+
+    /// Begins a backup that would never end by itself.
+    #[track_caller]
+    fn begin_endless_backup(&self, host: &str) {
+        self.run(host, "hafen backup run vm1 --full --limit 1M --detach");
+        until("the backup reads", || {
+            self.has_backup_job(host) && !self.processes(host, &["restic", "backup"]).is_empty()
+        });
+        self.signal(host, &["restic", "backup"], Signal::STOP);
+    }
+
+    fn has_backup_job(&self, host: &str) -> bool {
+        self.try_run(host, "LC_ALL=C virsh domjobinfo vm1").contains("Backup")
+    }
+
+    /// Asserts that the task of a backup that was cut off at a block makes another, of the frozen guest.
+    #[track_caller]
+    fn backs_up_again(&self, host: &str, since_ms: u64, cut_off: u64) {
+        let task = self.await_task(host, since_ms);
+        assert_eq!(task.state.as_str(), "succeeded", "{task:#?}");
+        assert_eq!(self.check_new_backups(), [self.frozen_at()]);
+        assert_ne!(self.frozen_at(), cut_off, "the backup has run again");
+        self.check();
     }
 }
 
@@ -170,13 +201,7 @@ fn full_a_backup_holds_up_no_drain_and_no_failover() {
     writer.add_target();
     for is_drain in [true, false] {
         let (host, other, boots, since_ms) = (writer.host(), writer.other(), writer.boots(), wall_ms());
-        let is_reading = || writer.try_run(host, "LC_ALL=C virsh domjobinfo vm1").contains("Backup");
-        writer.run(host, "hafen backup run vm1 --full --limit 1M --detach");
-        until("the backup reads", || {
-            is_reading() && !writer.processes(host, &["restic", "backup"]).is_empty()
-        });
-        // From here on, the backup would never end on this host.
-        writer.signal(host, &["restic", "backup"], hafen_sys::Signal::STOP);
+        writer.begin_endless_backup(host);
         let cut_off = writer.frozen_at();
         if is_drain {
             writer.hafen(&format!("node drain {host} --yes --wait && hafen node online {host}"));
@@ -184,12 +209,39 @@ fn full_a_backup_holds_up_no_drain_and_no_failover() {
         } else {
             writer.fail_over();
         }
-        let task = writer.await_task(other, since_ms);
-        assert_eq!(task.state.as_str(), "succeeded", "{task:#?}");
-        assert_eq!(writer.check_new_backups(), [writer.frozen_at()]);
-        assert_ne!(writer.frozen_at(), cut_off, "the backup has run again");
-        writer.check();
+        writer.backs_up_again(other, since_ms, cut_off);
     }
+}
+
+#[test]
+fn full_the_monitor_ends_a_backup_without_a_supervisor_and_a_daemon() {
+    let Some(writer) = Writer::start("--disk 20M").inspect(Writer::add_fixed_data) else { return };
+    writer.add_target();
+    let (host, since_ms) = (writer.host(), wall_ms());
+    writer.begin_endless_backup(host);
+    let cut_off = writer.frozen_at();
+    writer.signal(host, &["hafen", "daemon"], Signal::STOP);
+    writer.signal(host, &["hafen", "hypervisor"], Signal::KILL);
+    until("the job has ended", || {
+        // This stands in for the executor's next monitor, so that the daemon is away only for a moment.
+        writer.try_run(host, "timeout 1 hafen ocf libvirt monitor");
+        !writer.has_backup_job(host)
+    });
+    writer.signal(host, &["hafen", "daemon"], Signal::CONT);
+    writer.backs_up_again(host, since_ms, cut_off);
+    assert_eq!(writer.boots(), 1);
+}
+
+#[test]
+fn full_a_guest_that_reboots_during_a_backup_keeps_its_agent() {
+    let Some(writer) = Writer::start("--disk 20M").inspect(Writer::add_fixed_data) else { return };
+    writer.add_target();
+    let (host, since_ms) = (writer.host(), wall_ms());
+    writer.begin_endless_backup(host);
+    let cut_off = writer.frozen_at();
+    writer.await_writes();
+    writer.run(host, "virsh reset vm1");
+    writer.backs_up_again(host, since_ms, cut_off);
 }
 
 #[test]
@@ -248,4 +300,46 @@ fn full_an_unreachable_sftp_server_is_reported() {
     writer.fails_with_alert("backup run vm1", "cannot be reached");
     writer.run("host2", &sshd);
     writer.recovers();
+}
+
+#[test]
+fn full_an_s3_server_stores_and_restores_a_backup() {
+    let script = "rclone serve s3 --help 2>&1 | grep -q -e --auth-key && command -v rclone";
+    let found = Command::new("sh").args(["-c", script]).output().expect("a shell");
+    let has_server =
+        hafen_test_support::require(found.status.success(), "it needs rclone 1.65 or later on the PATH");
+    let Some(writer) = has_server.then(|| Writer::start("--disk 20M")).flatten() else { return };
+    writer.add_fixed_data();
+    // The bucket is a folder, so plain restic can judge it without the server. That ends with its host.
+    let (rclone, pool) = (String::from_utf8_lossy(&found.stdout), writer.pool(POOL));
+    let server = format!(
+        "setsid --fork {} serve s3 --config /dev/null --cache-dir /tmp/rclone --addr :9000 --auth-key lab-key,lab-secret {pool} \
+         </dev/null >/run/rclone.log 2>&1",
+        rclone.trim()
+    );
+    writer.run("host2", &server);
+    until("the server listens", || !writer.run("host2", "ss -Hltn sport = :9000").is_empty());
+    // Both files have keys, since restic would otherwise ask a cloud's metadata service for some.
+    let [right, wrong] = ["lab-secret", "another-secret"].map(|secret| {
+        let file = format!("{}/{secret}.env", writer.shared());
+        fs::write(&file, format!("AWS_ACCESS_KEY_ID=lab-key\nAWS_SECRET_ACCESS_KEY={secret}\n"))
+            .expect("written");
+        file
+    });
+    writer.collect_alerts();
+    writer.add_target_at(&format!("s3:http://host2:9000/repository --env-file {right}"));
+    let refusal = writer.try_run("host1", &format!("hafen backup target set vault --env-file {wrong} --yes"));
+    assert!(!refusal.ends_with("exit 0") && refusal.contains("refuses access"), "{refusal}");
+
+    let first = writer.back_up_and_check();
+    assert!(writer.back_up_and_check() < first, "only changes are read");
+    let block = writer.frozen_at();
+    assert_eq!(writer.backups().len(), 2);
+    writer.hafen("backup verify --read-data --wait");
+    writer.hafen("backup prune --yes --wait");
+    writer.goes_back(block..=block, || drop(writer.hafen("backup restore vm1 --in-place --yes")));
+    writer.check();
+
+    writer.signal("host2", &["rclone", "serve"], Signal::KILL);
+    writer.fails_with_alert("backup run vm1", "cannot be reached");
 }

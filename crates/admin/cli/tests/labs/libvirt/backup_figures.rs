@@ -8,6 +8,7 @@ use super::figures::median;
 use super::writer::Writer;
 
 const DEFAULT_MIB: u64 = 64;
+const BACK_UP: &str = "hafen backup run vm1 --wait";
 const SNAPSHOTS: usize = 5;
 /// The guest's own blocks come before this offset, in MiB.
 const RING_MIB: u64 = 16;
@@ -64,8 +65,8 @@ fn start(mib: u64) -> Option<Writer> {
     Some(writer)
 }
 
-/// Returns the time of a backup, and the peak of the memory of restic and of Hafen's helpers on the VM's host, in MiB.
-fn measure_backup(writer: &Writer) -> (f64, [f64; 2]) {
+/// Returns the time of a command on the VM's host, and the peak of the memory of restic and of Hafen's helpers there, in MiB.
+fn measure(writer: &Writer, command: &str) -> (f64, [f64; 2]) {
     let (host, mut peaks) = (writer.host(), [0.0_f64; 2]);
     let anonymous_mib = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
@@ -76,7 +77,7 @@ fn measure_backup(writer: &Writer) -> (f64, [f64; 2]) {
             *peak = peak.max(writer.processes(host, words).iter().filter_map(anonymous_mib).sum());
         }
     };
-    let took = sample_during(250, sample, || drop(writer.run(host, "hafen backup run vm1 --wait")));
+    let took = sample_during(250, sample, || drop(writer.run(host, command)));
     (took, peaks)
 }
 
@@ -98,9 +99,13 @@ fn change_one_percent(writer: &Writer, mib: u64, parts: u64) {
     );
     let last = (RING_MIB << 20) + (parts - 1) * spacing;
     writer.await_writes();
-    writer.shell(&format!(
-        "qemu-img convert -U -O raw {}/disk.qcow2 {folder}/copy && cmp -n {length} -i {last}:0 {folder}/copy {folder}/change && rm {folder}/copy",
+    // A copy of more than the last part would still be written back during the next backup.
+    let image = format!(
+        "driver=raw,offset={last},size={length},file.driver=qcow2,file.file.filename={}/disk.qcow2",
         writer.pool(0)
+    );
+    writer.shell(&format!(
+        "qemu-img convert -U -O raw --image-opts {image} {folder}/copy && cmp {folder}/copy {folder}/change"
     ));
 }
 
@@ -124,25 +129,26 @@ fn full_figures() {
     let (pool, disk) = (writer.pool(1), format!("{}/disk.qcow2", writer.pool(0)));
     let restic = format!("RESTIC_PASSWORD=plain restic --no-cache -q -r {pool}/plain");
     writer.shell(&format!("{restic} init"));
-    let timed = |command: String| seconds(|| drop(writer.shell(&command)));
+    // The sampling takes CPU time too, so all commands get it.
+    let timed = |command: String| measure(&writer, &command).0;
     let convert = timed(format!(
         "qemu-img convert -U -t writeback -O raw {disk} {pool}/copy.raw && rm {pool}/copy.raw"
     ));
     let plain = timed(format!("{restic} backup {pool}/disk.raw"));
-    let (first, small) = measure_backup(&writer);
+    let (first, small) = measure(&writer, BACK_UP);
     println!("{mib} MiB: qemu-img convert {convert:.1} s, restic {plain:.1} s");
     println!("first backup: {first:.1} s, {:.2} of restic's time (goal: 1.2 at most)", first / plain);
     // A scattered part has about 64 KiB.
     for (name, parts, goal) in [("contiguous", 1, " (goal: 0.1)"), ("scattered", mib * 16 / 100, "")] {
         change_one_percent(&writer, mib, parts);
-        let (took, read) = (measure_backup(&writer).0, writer.backups()[0].read_bytes >> 20);
+        let (took, read) = (measure(&writer, BACK_UP).0, writer.backups()[0].read_bytes >> 20);
         println!("after a {name} 1 %: {took:.1} s, {:.2} of the first{goal}, {read} MiB read", took / first);
     }
     print_pauses(&writer);
     drop(writer);
 
     let Some(writer) = start(10 * mib) else { return };
-    let (took, large) = measure_backup(&writer);
+    let (took, large) = measure(&writer, BACK_UP);
     println!("first backup of {} MiB: {took:.1} s", 10 * mib);
     for (name, small, large) in [("restic", small[0], large[0]), ("Hafen's helpers", small[1], large[1])] {
         println!(
