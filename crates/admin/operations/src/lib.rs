@@ -129,4 +129,8 @@ pub use vms::{
     tags_of, vms_with_tag, vms_with_unsynced_tpm,
 };
 pub use vms::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};
-pub use vms::{ConfigurationPart, RestoreInPlace, RestoreSpec, RestoreVm, TestReport, TestRestore};
+pub use vms::{
+    ConfigurationPart, MissingVms, RestoreInPlace, RestoreInSeries, RestoreSpec, RestoreVm, TestReport,
+    TestRestore,
+};
+pub use vms::{NewerDefinitions, PackedDefinitions};

@@ -21,6 +21,7 @@ mod hosts;
 mod import;
 mod labels;
 mod offline;
+mod outdated;
 mod plain;
 mod planned_disks;
 mod recheck;
@@ -62,10 +63,14 @@ pub use labels::{
     NOTES_BYTES_MAXIMUM, TAGS_MAXIMUM, notes_of, set_notes, set_tags, tags_by_object, tags_of, vms_with_tag,
 };
 pub use offline::OfflineState;
+pub use outdated::{NewerDefinitions, PackedDefinitions};
 pub use recheck::VM_TROUBLES;
 pub use rename::RenameVm;
 pub use resource::is_unfit;
-pub use restore::{ConfigurationPart, RestoreInPlace, RestoreSpec, TestReport, TestRestore};
+pub(crate) use restore::settings_file;
+pub use restore::{
+    ConfigurationPart, MissingVms, RestoreInPlace, RestoreInSeries, RestoreSpec, TestReport, TestRestore,
+};
 pub(crate) use sizes::fill_host;
 pub use sizes::largest_host;
 pub use snapshots::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};

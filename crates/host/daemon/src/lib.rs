@@ -9,6 +9,7 @@ mod alerts;
 mod backups;
 pub mod bundles;
 mod bus;
+mod chain_watch;
 mod changes;
 mod clients;
 mod clock;

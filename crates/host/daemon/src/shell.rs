@@ -21,6 +21,7 @@ use tokio::time::Instant;
 use crate::alerts::Alerts;
 use crate::backups::Backups;
 use crate::bus::{self, Engine, InjectedNetwork};
+use crate::chain_watch::ChainWatch;
 use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -163,6 +164,7 @@ struct Shell {
     deferred: Vec<(u64, manual_fence::ManualFenceConfirmation)>,
     membership_watch: MembershipWatch,
     vm_watch: VmWatch,
+    chains: ChainWatch,
     guests: GuestWatch,
     copies: CopySearch,
     site: SiteWatch,
@@ -207,6 +209,7 @@ impl Shell {
             .map_err(DaemonError::system("listen at", &socket))?;
         let storage = storage::start(config.state_dir());
         Ok(Self {
+            chains: ChainWatch::new(config, &node),
             node,
             host: config.host.clone(),
             bus: None,
@@ -283,6 +286,7 @@ impl Shell {
         if instant >= self.check_due {
             self.check_due = instant + CHECK_INTERVAL;
             self.check_membership();
+            self.chains.poll(&self.node);
             self.vm_watch.poll(&self.node);
             self.metrics.poll(&self.node);
             self.site.poll(&self.node);
@@ -357,6 +361,7 @@ impl Shell {
 
     /// Executes an output that cannot be blocked by a full queue.
     fn execute_unblocked(&mut self, output: Output) {
+        self.chains.observe(&self.node);
         match output {
             Output::Remember(remembered) => {
                 if let Err(error) = self.memory.save(&remembered.to_bytes()) {
@@ -371,7 +376,11 @@ impl Shell {
                 self.metrics.count(&event, self.tasks.member.table());
                 self.log.add(*event);
             }
-            Output::ConfigurationChanged(change) => self.log.save_change(change),
+            Output::ConfigurationChanged(change) => {
+                self.chains.changed(&change);
+                self.chains.poll(&self.node);
+                self.log.save_change(change);
+            }
             Output::SaveInput { number, cib, absences, now } => {
                 self.log.save_input(number, cib, absences, now)
             }

@@ -2,14 +2,17 @@
 //!
 //! A task drops a layer after it has seen that the guest no longer writes it. If the VM started in between from the earlier chain,
 //! that commit would lose its writes. So a start during a job first records itself in the definition, which makes the late commit
-//! fail. If the commit came first, the start uses the new chain, although its order has the old one.
+//! fail. If the commit came first, the start uses the new chain, although its order has the old one. A start from
+//! a chain that is older than one that this host has seen is refused.
 
 use std::sync::OnceLock;
 use std::thread;
 use std::time::Duration;
 
-use hafen_hypervisor::outcome::AgentError;
+use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use hafen_operations::NewerDefinitions;
 use hafen_sys::Deadline;
+use hafen_system::Paths;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::VmDefinition;
 
@@ -50,8 +53,9 @@ pub(crate) fn retry_during_job<T>(
 /// Chooses the definition for a start, and records the start if the VM has a job. [`ordered`] then returns that definition.
 pub(crate) fn begin_start(resource: &str, deadline: Deadline) -> Result<(), AgentError> {
     let Some(Ok(sent)) = ordered() else { return Ok(()) };
-    let later = stored(resource).filter(|now| now.chain.generation > sent.chain.generation);
-    let mut chosen = later.unwrap_or(sent);
+    let kept = NewerDefinitions::in_run_dir(&Paths::default().run_dir());
+    let wait = deadline.at_most(JOB_WAIT.min(deadline.left() / 3));
+    let mut chosen = latest(sent, wait, || stored(resource), |vm| kept.refusal(resource, vm))?;
     if chosen.chain.job.is_some() {
         let deadline = deadline.at_most(JOB_WAIT.min(deadline.left() / 3));
         chosen = loop {
@@ -69,9 +73,54 @@ pub(crate) fn begin_start(resource: &str, deadline: Deadline) -> Result<(), Agen
     Ok(())
 }
 
+/// Returns the later of the sent and the stored definition. While that is outdated, it waits for the daemon to store the newer one.
+fn latest(
+    sent: VmDefinition,
+    deadline: Deadline,
+    mut read_stored: impl FnMut() -> Option<VmDefinition>,
+    refusal: impl Fn(&VmDefinition) -> Option<String>,
+) -> Result<VmDefinition, AgentError> {
+    let mut chosen = sent;
+    loop {
+        let generation = chosen.chain.generation;
+        chosen = read_stored().filter(|now| now.chain.generation > generation).unwrap_or(chosen);
+        match refusal(&chosen) {
+            None => return Ok(chosen),
+            // This code rules out all hosts. Another may not know the newer definition.
+            Some(why) if deadline.has_passed() => return Err(AgentError::new(OcfCode::Configured, why)),
+            Some(_) => thread::sleep(RETRY_INTERVAL),
+        }
+    }
+}
+
 fn note_start(resource: &str) -> Result<VmDefinition, String> {
     let daemon = cluster::daemon().ok_or("this host's daemon does not answer")?;
     let noted =
         daemon.by(format!("start of {resource}")).edit_chain(resource, VmDefinition::with_start_noted);
     noted.map_err(|failure| failure.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_start_from_an_outdated_chain_waits_for_the_newer_one_or_is_refused() {
+        let vm = |generation| {
+            let mut vm = VmDefinition::default();
+            vm.chain.generation = generation;
+            vm
+        };
+        let start = |sent, stored: &[u64], seconds| {
+            let (mut stored, deadline) =
+                (stored.iter().copied(), Deadline::after(Duration::from_secs(seconds)));
+            let refusal = |vm: &VmDefinition| (vm.chain.generation < 5).then(|| "outdated".to_owned());
+            let chosen = latest(vm(sent), deadline, || stored.next().map(vm), refusal);
+            chosen.map(|vm| vm.chain.generation).map_err(|error| error.code)
+        };
+        assert_eq!(start(5, &[2], 0), Ok(5));
+        assert_eq!(start(2, &[2, 5], 600), Ok(5));
+        assert_eq!(start(2, &[2], 0), Err(OcfCode::Configured));
+        assert_eq!(start(2, &[], 0), Err(OcfCode::Configured), "without a daemon");
+    }
 }

@@ -1,0 +1,83 @@
+//! Notices when the configuration gives a VM an older chain of layers, and takes such a change back. [`NewerDefinitions`] has the
+//! rules. Its files are in memory, and are written before the daemon runs any later start.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use hafen_node::Node;
+use hafen_node::api::ConfigurationChanged;
+use hafen_operations::{NewerDefinitions, PackedDefinitions};
+
+use crate::config::DaemonConfig;
+use crate::vm_watch::Task;
+
+pub(crate) struct ChainWatch {
+    socket: PathBuf,
+    kept: NewerDefinitions,
+    /// The digest of the last configuration, and its definitions.
+    last: (String, PackedDefinitions),
+    /// The VMs whose newer definitions are to be stored again.
+    restorable: BTreeSet<String>,
+    restore: Task<()>,
+}
+
+impl ChainWatch {
+    /// `node` must still have the configuration from this host's disk.
+    pub(crate) fn new(config: &DaemonConfig, node: &Node) -> Self {
+        Self {
+            socket: config.socket(),
+            kept: NewerDefinitions::in_run_dir(&config.run_dir),
+            last: (String::new(), PackedDefinitions::of(node.replica().cib())),
+            restorable: BTreeSet::new(),
+            restore: Task::idle(),
+        }
+    }
+
+    /// Compares the node's configuration with the last one, which a copy from another host may have replaced.
+    pub(crate) fn observe(&mut self, node: &Node) {
+        let replica = node.replica();
+        if self.last.0 == replica.digest() {
+            return;
+        }
+        let now = PackedDefinitions::of(replica.cib());
+        if let Err(error) = self.kept.note_configuration(&self.last.1, &now) {
+            tracing::error!("cannot keep the newer definition of a VM: {error}");
+        }
+        self.last = (replica.digest().to_owned(), now);
+    }
+
+    pub(crate) fn changed(&mut self, change: &ConfigurationChanged) {
+        let [before, after] = [&change.before, &change.after].map(|one| PackedDefinitions::of(one.cib()));
+        match self.kept.note_change(&before, &after) {
+            Ok(vms) => {
+                for vm in vms {
+                    tracing::warn!(
+                        "a change by {} gives {vm} older disks, and is taken back for it",
+                        change.origin
+                    );
+                    self.restorable.insert(vm);
+                    // The node may have a later configuration already, which makes the file obsolete.
+                    self.last.0.clear();
+                }
+            }
+            Err(error) => tracing::error!("cannot keep the newer definition of a VM: {error}"),
+        }
+    }
+
+    /// Starts the commit of the newer definitions, until the configuration has them. Never blocks.
+    pub(crate) fn poll(&mut self, node: &Node) {
+        self.observe(node);
+        self.restore.result();
+        if self.restorable.is_empty() || self.restore.is_started() || !node.quorate() {
+            return;
+        }
+        let (kept, mut vms) = (self.kept.clone(), self.kept.vms());
+        vms.retain(|vm| self.restorable.contains(vm));
+        self.restorable.retain(|vm| vms.contains(vm));
+        self.restore.start(&self.socket, "return to the latest disks".to_owned(), move |cluster| {
+            // An error with one VM must not hold up the others.
+            let outcomes: Vec<_> = vms.iter().map(|vm| cluster.restore_newer_definition(&kept, vm)).collect();
+            outcomes.into_iter().collect()
+        });
+    }
+}
