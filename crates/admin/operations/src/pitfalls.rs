@@ -4,7 +4,7 @@ use hafen_api::HostReport;
 use hafen_cib::Cib;
 use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
 
-/// The node attribute in which a host reports local conditions that can let a resource run twice, one per line.
+/// The node attribute in which a host reports local conditions that can let a resource run twice, or that hold up a VM, one per line.
 pub const HOST_DANGERS: &str = "#dangers";
 
 /// Returns the lines of a host's [`HOST_DANGERS`].

@@ -1,9 +1,15 @@
 //! The warnings about a running host's surroundings, for the daemon's status and alerts.
 
+use hafen_operations::NewerDefinitions;
 use hafen_system::Host;
 use hafen_system::surroundings::{pacemaker_runs, port_is_free};
 
-/// Conditions on this host that can let a resource run twice, each with its fix.
+/// The file in the run folder with a line for each VM that stays paused for the switch of a disk.
+pub const PAUSED_VMS: &str = "paused-vms";
+/// Limit of the VMs that are reported for one cause.
+const HELD_VMS_MAXIMUM: usize = 10;
+
+/// Conditions on this host that can let a resource run twice, or that hold up a VM, each with its fix.
 pub fn dangers(host: &Host) -> Vec<String> {
     let mut all = Vec::new();
     if pacemaker_runs(&host.paths) {
@@ -14,6 +20,11 @@ pub fn dangers(host: &Host) -> Vec<String> {
         );
     }
     all.extend(hafen_libvirt_setup::lease_danger(&host.paths));
+    let run_dir = host.paths.run_dir();
+    let paused = std::fs::read_to_string(run_dir.join(PAUSED_VMS)).unwrap_or_default();
+    all.extend(paused.lines().take(HELD_VMS_MAXIMUM).map(str::to_owned));
+    let newer = NewerDefinitions::in_run_dir(&run_dir);
+    all.extend(newer.vms().iter().take(HELD_VMS_MAXIMUM).map(|vm| newer.warning(vm)));
     all
 }
 

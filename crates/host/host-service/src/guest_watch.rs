@@ -25,6 +25,7 @@ use hafen_operations::guest_health::{ReadChecks, WatchGuests};
 use hafen_sys::Deadline;
 use hafen_vm_definition::Hypervisor;
 
+use crate::layers::paused::PausedGuests;
 use crate::methods::SessionState;
 use checks::{Checks, Target};
 
@@ -56,6 +57,7 @@ pub(crate) struct Watcher {
     policy: Option<GuestWatch>,
     runs: BTreeMap<String, Run>,
     liveness: Liveness,
+    paused: PausedGuests,
 }
 
 /// The inputs that all VMs of a round share.
@@ -94,6 +96,9 @@ pub(crate) fn round(
         observed.extend(watcher.observe(&vm, hypervisor, context, &policy, &around).map(|seen| (vm, seen)));
     }
     watcher.runs.retain(|vm, _| observed.contains_key(vm));
+    let marked =
+        watcher.runs.iter().filter(|(_, run)| run.qemu.as_ref().is_some_and(|(.., one)| one.is_pivoting));
+    watcher.paused.round(&Vec::from_iter(marked.map(|(vm, _)| vm.as_str())), around.now_ms);
     watcher.ping(&mut observed, &policy, around.now_ms);
     policy.round(around.now_ms, hafen_system::clock::wall_seconds(), &observed);
     // The state is saved first, since a resumed VM no longer shows why it was paused.

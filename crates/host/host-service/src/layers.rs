@@ -5,6 +5,7 @@
 
 mod live;
 pub(crate) mod offline;
+pub(crate) mod paused;
 
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom};

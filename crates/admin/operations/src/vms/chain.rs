@@ -122,6 +122,10 @@ impl Cluster {
         if new == old {
             // An earlier attempt may have made the edit, and lost its reply.
             self.await_stored()?;
+            // Another host's configuration may have replaced this one during that wait.
+            if stored(&self.cib(false)?, vm)?.chain.generation < new.chain.generation {
+                return Err(Failure::Overtaken);
+            }
         } else if !new.needs.is_subset(&old.needs) {
             // The caller may keep a guest paused until it learns of the commit, so this must not fail the edit.
             let added = new.needs.difference(&old.needs);

@@ -4,6 +4,7 @@
 //! definition and then the domain, and does what is missing. A guest that is paused for a pivot has a mark, so any later call can
 //! resume it. None does while the guest would write a file that the stored definition does not name.
 
+use std::fs::File;
 use std::thread;
 use std::time::Duration;
 
@@ -38,11 +39,24 @@ pub(super) fn advance(call: &AdvanceLayers) -> LayerProgress {
     try_advance(call).unwrap_or_else(LayerProgress::Busy)
 }
 
-fn try_advance(call: &AdvanceLayers) -> Result<LayerProgress, String> {
+/// Ends the pivot for which a VM has a mark, whatever has become of its task. A switch is stored, and otherwise the copy is cancelled.
+pub(super) fn finish_pivot(resource: &str) -> Result<(), String> {
+    let task_of = |vm: &VmDefinition| vm.chain.job.as_ref().map(|job| job.task.clone()).unwrap_or_default();
+    let task = task_of(&stored(&mut connect("")?, resource)?);
+    let call = AdvanceLayers { resource: resource.to_owned(), task, stops: true };
+    let mut live = open(&call)?;
+    // The task may have gone on before the lock was taken, and its next copy must not be cancelled.
+    if task_of(&live.vm) == call.task && live.client.pivot_mark(&live.domain)?.is_some() {
+        live.copy()?;
+    }
+    Ok(())
+}
+
+fn open(call: &AdvanceLayers) -> Result<Live<'_>, String> {
     let resource = &call.resource;
     let absent = || format!("{resource} is starting, stopping or migrating");
-    let lock = device_lock::lock(resource, Deadline::after(LOCK_WAIT));
-    let _lock = lock.map_err(|error| error.to_string())?.ok_or_else(absent)?;
+    let lock = device_lock::lock(resource, Deadline::after(LOCK_WAIT)).map_err(|error| error.to_string())?;
+    let lock = lock.ok_or_else(|| format!("another operation works on {resource}"))?;
     let mut cluster = connect(&call.task)?;
     let vm = stored(&mut cluster, resource)?;
     let mut client = Client::open(QEMU_URI, deadline())?;
@@ -54,9 +68,13 @@ fn try_advance(call: &AdvanceLayers) -> Result<LayerProgress, String> {
     {
         return Err(absent());
     }
-    let job = vm.chain.job.clone().filter(|job| job.task == call.task);
     let is_suspended = state == DomainState::Suspended && client.pivot_mark(&domain)?.is_none();
-    let mut live = Live { call, cluster, vm, client, domain, is_suspended };
+    Ok(Live { call, cluster, vm, client, domain, is_suspended, is_committed: false, _lock: lock })
+}
+
+fn try_advance(call: &AdvanceLayers) -> Result<LayerProgress, String> {
+    let mut live = open(call)?;
+    let job = live.vm.chain.job.clone().filter(|job| job.task == call.task);
     match job {
         Some(ref job @ ChainJob { kind: ChainJobKind::Create { ref snapshot }, .. }) => {
             live.switch(job, snapshot)
@@ -98,6 +116,10 @@ struct Live<'a> {
     domain: Domain,
     /// Whether a user has paused the VM.
     is_suspended: bool,
+    /// Whether `vm` is known to be on enough disks. This host also has changes that a partition can still take back.
+    is_committed: bool,
+    /// The lock of the VM's devices.
+    _lock: File,
 }
 
 impl Live<'_> {
@@ -123,6 +145,7 @@ impl Live<'_> {
                 self.cluster = cluster;
             }
         };
+        self.is_committed = true;
         Ok(())
     }
 
@@ -290,8 +313,11 @@ impl Live<'_> {
     fn resume(&mut self) -> Result<(), String> {
         let Some(to) = self.client.pivot_mark(&self.domain)? else { return Ok(()) };
         let has_pivoted = writes(&self.running()?, &to);
+        if has_pivoted && !self.is_committed {
+            self.commit(|vm| Ok(vm.clone()))?;
+        }
         if has_pivoted && !writes(&self.vm, &to) {
-            return Err(format!("the VM stays paused, because its stored definition does not name {to}"));
+            return Err(format!("the stored definition does not name {to}"));
         }
         Ok(self.client.resume_after_pivot(&self.domain, has_pivoted)?)
     }

@@ -9,6 +9,7 @@ use hafen_cib::{Document, Element};
 use hafen_health::guest::RunState;
 use hafen_sys::ProcessIdentity;
 
+use super::client::blocks::PIVOT_NAMESPACE;
 use super::guest::AGENT_CHANNEL;
 use super::identity::DomainIdentity;
 use super::qemu::STATUS_DIR;
@@ -38,6 +39,8 @@ pub struct RecordedDomain {
     pub state: RunState,
     /// Whether it is migrating, or its state is being saved. A backup does not count, since the guest runs as usual.
     pub has_job: bool,
+    /// Whether it has the mark of a pause for a pivot.
+    pub is_pivoting: bool,
     /// Whether a guest agent has opened its channel.
     pub has_agent: bool,
     /// Whether it has a channel for an agent, open or not.
@@ -85,7 +88,9 @@ impl RecordedDomain {
             .filter_map(|channel| channel.child("target"))
             .find(|target| target.attribute("name") == Some(AGENT_CHANNEL));
         let job = status.child("job").and_then(|job| job.attribute("async"));
+        let mut marks = status.child("domain")?.child("metadata").into_iter().flat_map(Element::children);
         Some(Self {
+            is_pivoting: marks.any(|mark| mark.attribute("xmlns:hafen") == Some(PIVOT_NAMESPACE)),
             state: match (status.attribute("state")?, status.attribute("reason")) {
                 ("running", _) => RunState::Running,
                 ("crashed", _) | ("paused", Some("crashed")) => RunState::Crashed,
@@ -132,6 +137,18 @@ mod tests {
         }
         let has_job = |job: &str| recorded("state='running'", &format!("<job async='{job}'/>"), "").has_job;
         assert_eq!(["none", "backup", "migration out", "snapshot"].map(has_job), [false, false, true, true]);
+    }
+
+    #[test]
+    fn the_mark_of_a_pivot_differs_from_other_metadata() {
+        let is_pivoting = |namespace: &str| {
+            let xml = format!(
+                "<domstatus state='paused' reason='user'><domain><metadata><hafen:pivot xmlns:hafen='{namespace}' to='/a'/>
+                </metadata><devices/></domain></domstatus>"
+            );
+            RecordedDomain::of(Document::parse(&xml).expect("XML").root()).expect("a status").is_pivoting
+        };
+        assert_eq!([PIVOT_NAMESPACE, "urn:hafen:hardware:1"].map(is_pivoting), [true, false]);
     }
 
     #[test]

@@ -50,6 +50,15 @@ pub(super) fn act(
     if action == PowerAction::ForceOff {
         return super::force_off(resource, || Ok(client.destroy(&domain)?));
     }
+    // The guest must not write before its new chain is stored.
+    if driver == LibvirtDriver::Qemu
+        && state == DomainState::Suspended
+        && client.pivot_mark(&domain)?.is_some()
+    {
+        return Err(
+            "it is paused for the switch of a disk, and resumes by itself. See `hafen status`".to_owned()
+        );
+    }
     if is_needed(action, state, element.map(|element| MigrationMark::of(element.root())))? {
         call(&mut client, &domain, action)?;
     }

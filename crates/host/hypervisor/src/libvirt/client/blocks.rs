@@ -27,7 +27,7 @@ const NO_SPEED_LIMIT: u64 = 0;
 
 /// The namespace of the mark in the live metadata of a domain that the cluster has paused for a pivot. The mark ends with the
 /// domain, and follows a migration.
-const PIVOT_NAMESPACE: &str = "urn:hafen:pivot:1";
+pub(crate) const PIVOT_NAMESPACE: &str = "urn:hafen:pivot:1";
 const ERROR_RESOURCE_BUSY: u32 = 87;
 /// How long libvirt may take to notice that QEMU runs.
 const RUN_WAIT: Duration = Duration::from_secs(5);
