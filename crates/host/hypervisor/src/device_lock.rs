@@ -5,7 +5,7 @@
 
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use hafen_sys::Deadline;
 
@@ -13,8 +13,11 @@ use hafen_sys::Deadline;
 /// deadline.
 pub fn lock(resource: &str, deadline: Deadline) -> io::Result<Option<File>> {
     let top = std::env::var_os("HA_RSCTMP").unwrap_or_else(|| "/run/resource-agents".into());
-    let folder = PathBuf::from(top).join("hafen-devices");
-    hafen_sys::closed_folder(&folder)?;
+    lock_in(&PathBuf::from(top).join("hafen-devices"), resource, deadline)
+}
+
+pub(crate) fn lock_in(folder: &Path, resource: &str, deadline: Deadline) -> io::Result<Option<File>> {
+    hafen_sys::closed_folder(folder)?;
     let file = hafen_sys::lock_file(&folder.join(format!("{}.lock", resource.replace('/', "%"))))?;
     Ok(deadline.poll(|| file.try_lock().ok()).map(|()| file))
 }

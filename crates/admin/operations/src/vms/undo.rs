@@ -69,6 +69,21 @@ pub(crate) fn disk_warnings(before: &Cib, after: &Cib) -> Vec<String> {
     warnings
 }
 
+/// Refuses a load that replaces a disk that a VM runs with. `survey` asks the hosts, and is called only if a disk is replaced.
+fn refuse_swapped_disks(
+    before: &Cib,
+    after: &Cib,
+    survey: impl FnOnce() -> Result<PreparedChange, Failure>,
+) -> Result<(), Failure> {
+    let mut swapped = redefined(before, after);
+    swapped.retain(|vm| !vm.lost.is_empty() && !vm.gained.is_empty());
+    if swapped.is_empty() {
+        return Ok(());
+    }
+    let survey = survey()?;
+    swapped.iter().try_for_each(|vm| survey.must_keep_written_disks(vm, "load"))
+}
+
 impl Redefined {
     /// Returns a lost disk that the running VM has. `live` is `None` if its host does not report its disks.
     fn lost_in_use(&self, live: Option<&VmDefinition>) -> Option<&String> {
@@ -156,13 +171,7 @@ impl Cluster {
         let Ok(before) = self.cib(false) else { return Ok(()) };
         let Ok(after) = hafen_api::edited(&before, edits) else { return Ok(()) };
         refuse_old_chains(&before, &after)?;
-        let mut swapped = redefined(&before, &after);
-        swapped.retain(|vm| !vm.lost.is_empty() && !vm.gained.is_empty());
-        if swapped.is_empty() {
-            return Ok(());
-        }
-        let survey = self.prepare()?;
-        swapped.iter().try_for_each(|vm| survey.must_keep_written_disks(vm, "load"))
+        refuse_swapped_disks(&before, &after, || self.prepare())
     }
 
     /// Refuses an undo after which a VM lacks a disk that it runs with, or has one that is gone or belongs to another VM. A deleted
@@ -186,7 +195,15 @@ impl Cluster {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::net::UnixStream;
+    use std::time::Duration;
+
+    use hafen_rpc::frame::{self, HANDSHAKE_BYTES_MAXIMUM};
+    use hafen_rpc::{Response, Welcome};
+
     use super::*;
+    use crate::hypervisor::{HypervisorFacts, ReportedVm, Session};
+    use crate::vms::hosts::{Host, Hosts};
 
     fn domain(name: &str, disks: &[&str]) -> VmDefinition {
         let disk = |(letter, path): (char, &&str)| {
@@ -219,6 +236,38 @@ mod tests {
         let warnings = disk_warnings(&before, &after);
         assert!(warnings[0].contains("no longer has /b") && warnings[1].contains("needs /d"), "{warnings:?}");
         assert!(disk_warnings(&before, &before).is_empty() && disk_warnings(&Cib::new(), &after).is_empty());
+    }
+
+    /// Returns one host, which runs this VM.
+    fn hosts_with(running: Option<&VmDefinition>) -> Hosts {
+        let (near, mut far) = UnixStream::pair().expect("a pair");
+        let welcome: Response<Welcome> = Ok(Welcome::default());
+        frame::write(&mut far, &welcome, HANDSHAKE_BYTES_MAXIMUM).expect("written");
+        let session = Session::welcomed(near, "host1", Duration::from_secs(600)).expect("a session");
+        let guests = Vec::from_iter(running.map(|vm| ReportedVm {
+            name: vm.name.clone(),
+            is_running: true,
+            live: Some(vm.clone()),
+            ..ReportedVm::default()
+        }));
+        Hosts { all: vec![Host { session, facts: HypervisorFacts::default(), guests }], ..Hosts::default() }
+    }
+
+    #[test]
+    fn a_load_does_not_swap_a_disk_that_a_vm_runs_with() {
+        let (old, new) = (domain("web", &["/a", "/b"]), domain("web", &["/a", "/c"]));
+        let before = with(std::slice::from_ref(&old));
+        let load = |vm: &VmDefinition, hosts: Hosts| {
+            let survey = || Ok(PreparedChange::unchanged(before.clone(), hosts));
+            refuse_swapped_disks(&before, &with(std::slice::from_ref(vm)), survey)
+        };
+        let refused = load(&new, hosts_with(Some(&old))).expect_err("it runs with /b").to_string();
+        assert!(refused.contains("web runs with /b") && refused.contains("for the load"), "{refused}");
+        assert!(load(&new, hosts_with(None)).is_ok(), "it is off");
+        assert!(load(&new, hosts_with(Some(&new))).is_ok(), "it runs with the loaded disks");
+        let silent = || Hosts { silent: vec!["host1 does not answer".to_owned()], ..Hosts::default() };
+        assert!(matches!(load(&new, silent()), Err(Failure::Silent(_))));
+        assert!(load(&domain("web", &["/a", "/b", "/c"]), silent()).is_ok(), "no disk is replaced");
     }
 
     #[test]

@@ -63,8 +63,28 @@ fn guard_lock(name: &str, deadline: Deadline) -> io::Result<Option<File>> {
 }
 
 /// Waits for a domain's guard, if it has one. After a migration, the guard could not thaw the guest any more.
-pub fn await_thaw(name: &str, deadline: Deadline) {
-    let _ = guard_lock(name, deadline.at_most(Duration::from_secs(FREEZE_SECONDS.into()) + SYNC_TIME));
+pub fn await_thaw(domain: &Domain, deadline: Deadline) {
+    let wait = deadline.at_most(Duration::from_secs(FREEZE_SECONDS.into()) + SYNC_TIME);
+    let identity = DomainIdentity { name: domain.name.clone(), uuid: Some(domain.uuid) };
+    outlast_guard(|| guard_lock(&domain.name, wait), || connect_and_thaw(&identity));
+}
+
+/// Thaws the guest in place of a guard that keeps its lock. A failure must not hold up a drain.
+fn outlast_guard(
+    lock: impl FnOnce() -> io::Result<Option<File>>,
+    try_thaw: impl FnOnce() -> Result<(), CallError>,
+) {
+    if matches!(lock(), Ok(None))
+        && let Err(error) = try_thaw()
+    {
+        eprintln!("WARNING: the guest's file systems may still be frozen: {error}");
+    }
+}
+
+fn connect_and_thaw(identity: &DomainIdentity) -> Result<(), CallError> {
+    let mut client = Client::open(QEMU_URI, Deadline::after(SYNC_TIME))?;
+    let domain = client.find(identity)?.ok_or(CallError::Silent)?;
+    thaw(&mut client, &domain).map(drop)
 }
 
 /// Returns the guard's input. A byte on it dismisses the guard.
@@ -118,20 +138,89 @@ pub fn while_frozen<T>(
 pub fn run_guard(identity: &str) -> io::Result<()> {
     let identity: DomainIdentity = serde_json::from_str(identity)?;
     let run = super::recorded::run_of(&identity);
-    let (sender, input) = mpsc::channel();
-    thread::spawn(move || sender.send(io::stdin().read_exact(&mut [0]).is_ok()));
-    if input.recv_timeout(FROZEN_MAXIMUM) == Ok(true) {
-        return Ok(());
-    }
-    let try_thaw = || -> Result<String, CallError> {
-        let mut client = Client::open(QEMU_URI, Deadline::after(SYNC_TIME))?;
-        let domain = client.find(&identity)?.ok_or(CallError::Silent)?;
-        thaw(&mut client, &domain)
-    };
-    let (deadline, mut thaws) = (Deadline::after(GUARD_TIMEOUT), 0);
-    while thaws < GUARD_THAWS && !deadline.has_passed() && super::recorded::run_of(&identity) == run {
-        thaws += u32::from(try_thaw().is_ok());
-        thread::sleep(RETRY_INTERVAL);
-    }
+    let is_same_run = || super::recorded::run_of(&identity) == run;
+    guard(io::stdin(), (FROZEN_MAXIMUM, RETRY_INTERVAL), is_same_run, || connect_and_thaw(&identity));
     Ok(())
+}
+
+/// Thaws the guest unless a byte arrives on `input` within the timeout.
+fn guard(
+    mut input: impl Read + Send + 'static,
+    (timeout, retry_interval): (Duration, Duration),
+    is_same_run: impl Fn() -> bool,
+    mut try_thaw: impl FnMut() -> Result<(), CallError>,
+) {
+    let (sender, dismissal) = mpsc::channel();
+    thread::spawn(move || sender.send(input.read_exact(&mut [0]).is_ok()));
+    if dismissal.recv_timeout(timeout) == Ok(true) {
+        return;
+    }
+    let (deadline, mut thaws) = (Deadline::after(GUARD_TIMEOUT), 0);
+    while thaws < GUARD_THAWS && !deadline.has_passed() && is_same_run() {
+        thaws += u32::from(try_thaw().is_ok());
+        thread::sleep(retry_interval);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+    use crate::device_lock::lock_in;
+
+    const LONG: Duration = Duration::from_secs(600);
+
+    /// Returns the guard's attempts at a thaw. The first two fail.
+    fn attempts(input: impl Read + Send + 'static, timeout: Duration, is_same_run: bool) -> u32 {
+        let mut count = 0;
+        let try_thaw = || {
+            count += 1;
+            if count > 2 { Ok(()) } else { Err(CallError::Silent) }
+        };
+        guard(input, (timeout, Duration::ZERO), || is_same_run, try_thaw);
+        count
+    }
+
+    #[test]
+    fn the_guard_thaws_if_its_caller_dies_or_hangs() {
+        assert_eq!(attempts(io::repeat(b'\n'), LONG, true), 0, "it was dismissed");
+        assert_eq!(attempts(io::empty(), LONG, true), 2 + GUARD_THAWS);
+        assert_eq!(attempts(io::empty(), LONG, false), 0, "the VM has restarted");
+        let (_caller, input) = UnixStream::pair().expect("a pair");
+        assert_eq!(attempts(input, Duration::ZERO, true), 2 + GUARD_THAWS);
+    }
+
+    #[test]
+    fn a_drain_during_a_freeze_always_thaws() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let lock = |wait| lock_in(folder.path(), "frozen:web", Deadline::after(wait));
+        let thaws = AtomicU32::new(0);
+        let try_thaw = || -> Result<(), CallError> {
+            thaws.fetch_add(1, Ordering::SeqCst);
+            Ok(())
+        };
+        outlast_guard(|| lock(Duration::ZERO), try_thaw);
+        assert_eq!(thaws.load(Ordering::SeqCst), 0, "nothing was frozen");
+
+        let held = lock(Duration::ZERO).expect("a file").expect("it is free");
+        outlast_guard(|| lock(Duration::ZERO), try_thaw);
+        assert_eq!(thaws.swap(0, Ordering::SeqCst), 1, "the guard is late, so the migration thaws");
+
+        // The caller of the freeze dies while the migration waits.
+        let (caller, input) = UnixStream::pair().expect("a pair");
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                guard(input, (LONG, Duration::ZERO), || true, try_thaw);
+                drop(held);
+            });
+            let wait = || {
+                drop(caller);
+                lock(LONG)
+            };
+            outlast_guard(wait, try_thaw);
+            assert_eq!(thaws.load(Ordering::SeqCst), GUARD_THAWS);
+        });
+    }
 }

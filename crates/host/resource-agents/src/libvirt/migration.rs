@@ -111,7 +111,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
     let is_suspended = status.state == DomainState::Suspended;
     let (client, domain) = status.domain()?;
-    hafen_hypervisor::libvirt::freeze::await_thaw(&domain.name, vm.deadline);
+    hafen_hypervisor::libvirt::freeze::await_thaw(domain, vm.deadline);
     let running = client.until(vm.soon()).xml(domain, XML_LIVE)?;
     let running = running.and_then(|xml| hafen_vm_definition::VmDefinition::of_running(&xml).ok());
     if running.as_ref().is_some_and(|running| running.needs.contains(&Requirement::HostCpu)) {
