@@ -22,9 +22,11 @@ pub use self::config::{
 pub(crate) use self::config::{object_name, rename_vm};
 pub use self::ledger::{ATTRIBUTE_PREFIX, Ledger, overdue_jobs, record_result};
 pub use self::repository::{FolderFacts, InspectTargets, TargetFacts, any_host};
+pub(crate) use self::requests::REQUESTED_MAXIMUM;
 pub use self::requests::{BackupSpec, PreparedBackups};
 pub use self::scheduler::Scheduler;
 pub use self::states::{BackupState, backup_states, last_good_backup};
+pub(crate) use self::task::series_subject;
 pub use self::task::{BackUp, PruneBackups, VerifyBackups, is_subject};
 pub use self::times::{Retention, Times, format_interval, parse_interval};
 use crate::Failure;
@@ -33,6 +35,12 @@ use crate::Failure;
 pub const CLUSTER: &str = "@cluster";
 /// The file with the configuration in such a backup. It includes the site file.
 pub const CONFIGURATION_FILE: &str = "cib.xml";
+
+/// Formats the time of a backup.
+pub(crate) fn utc(time_s: u64) -> String {
+    let time = i64::try_from(time_s).ok().and_then(|time| jiff::Timestamp::from_second(time).ok());
+    time.unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+}
 
 fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
     Err(Failure::Machine(why.into()))

@@ -11,7 +11,6 @@ use hafen_operations::tasks::{OnConflict, Task, TaskId, Until};
 use hafen_operations::{Cluster, Failure};
 
 pub(super) use self::listings::{age, show};
-use super::alarm::utc;
 use super::editing::{self, confirm_or_decline, guard_settings};
 use super::task::follow;
 use crate::arguments::ConnectionOptions;
@@ -77,18 +76,7 @@ fn back_up(options: BackupRun, cluster: &mut Cluster) -> anyhow::Result<()> {
 
 fn prune(cluster: &mut Cluster, target: Option<&str>, how: &BackupTask) -> anyhow::Result<()> {
     let target = named_target(&cluster.cib(false)?, target)?;
-    let expired = cluster.expired_backups(&target)?.into_iter();
-    let mut lines: Vec<String> = expired
-        .map(|one| {
-            format!(
-                "Remove {}, the backup of {} from {}.",
-                one.id,
-                one.name,
-                utc(one.time_s.saturating_mul(1000))
-            )
-        })
-        .collect();
-    lines.push(format!("Free the space that no backup on {} needs.", target.name));
+    let lines = cluster.preview_prune(&target)?;
     let prune = PruneBackups { target: target.name };
     carry_out(cluster, &lines, true, how, |cluster| Ok(vec![cluster.submit(&prune, OnConflict::Refuse)?]))
 }

@@ -101,7 +101,7 @@ fn put_schedule(cib: &mut Cib, schedule: &BackupSchedule) -> Result<Vec<String>,
 
 impl BackupChange {
     /// Changes a configuration, and returns the preview.
-    pub(super) fn apply(&self, cib: &mut Cib) -> Result<Vec<String>, Failure> {
+    pub(crate) fn apply(&self, cib: &mut Cib) -> Result<Vec<String>, Failure> {
         let has =
             |cib: &Cib, prefix: &str, name: &str| entries(cib, prefix).iter().any(|(own, _)| *own == name);
         match self {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use hafen_cib::Cib;
 use serde::{Deserialize, Serialize};
 
-use super::{BackupTarget, CLUSTER, named_target, refuse, schedules, targets};
+use super::{BackupTarget, CLUSTER, named_target, refuse, schedules, targets, utc};
 use crate::cluster::now;
 use crate::hypervisor::{BackupError, ListBackups, ListedBackup, Manifest, OpenRepository, ReadManifest};
 use crate::{Cluster, Failure, names};
@@ -161,6 +161,20 @@ impl Cluster {
     pub fn expired_backups(&mut self, target: &BackupTarget) -> Result<Vec<ListedBackup>, Failure> {
         let (all, status) = (self.list_backups(target, None)?, self.running()?.brief_status()?);
         Ok(expired(&self.cib(false)?, target, &target.mark(&status.cluster), &all, now()))
+    }
+
+    /// Returns the preview of a prune.
+    pub fn preview_prune(&mut self, target: &BackupTarget) -> Result<Vec<String>, Failure> {
+        let name = &target.name;
+        if target.is_append_only {
+            return Ok(vec![format!("{name} is append-only, so nothing is removed.")]);
+        }
+        let line = |one: &ListedBackup| {
+            format!("Remove {}, the backup of {} from {}.", one.id, one.name, utc(one.time_s))
+        };
+        let mut lines: Vec<String> = self.expired_backups(target)?.iter().map(line).collect();
+        lines.push(format!("Free the space that no backup on {name} needs."));
+        Ok(lines)
     }
 
     /// Returns what keeps hosts from using the targets, each with its fix.

@@ -7,8 +7,8 @@ use super::{BackUp, BackupSchedule, named_schedule, named_target, refuse};
 use crate::tasks::{OnConflict, Task};
 use crate::{Cluster, Failure, names};
 
-/// Limit of the backups of one request. Each is an open task, and others need room in the table too.
-const REQUESTED_MAXIMUM: usize = 150;
+/// Limit of the backups or restores of one request. Each is an open task, and others need room in the table too.
+pub(crate) const REQUESTED_MAXIMUM: usize = 150;
 
 /// The spec of `hafen backup run`.
 #[derive(Debug, Clone, Default)]

@@ -20,7 +20,7 @@ use crate::hypervisor::{
     ListedBackup, Repository, RunBackupJob,
 };
 use crate::tasks::{FailureCause, Flow, Procedure, Progress, Subject, Task, TaskContext, TaskKind};
-use crate::vms::is_silent;
+use crate::vms::{is_silent, settings_file};
 
 /// The prefixes of subjects. No resource has a colon.
 const OF_NAME: &str = "backup:";
@@ -38,6 +38,11 @@ const ABORT_TRIES: usize = 10;
 #[must_use]
 pub fn is_subject(name: &str) -> bool {
     [OF_NAME, OF_TARGET, OF_SERIES].iter().any(|prefix| name.starts_with(prefix))
+}
+
+/// Returns the subject by which tasks run one after the other.
+pub(crate) fn series_subject(name: &str) -> Subject {
+    Subject::Resource(format!("{OF_SERIES}{name}"))
 }
 
 pub(super) fn job_of_task(task: &Task) -> Option<Job> {
@@ -222,6 +227,7 @@ impl Work {
     fn advance(&self, run: &mut Run, context: &mut TaskContext) -> Result<Flow, Failure> {
         let (began, before) = (Instant::now(), run.clone());
         loop {
+            let asked = Instant::now();
             let status = context.root().running()?.brief_status()?;
             let placement =
                 self.placement(&status, run.attempt().map(|attempt| &attempt.placement), context)?;
@@ -238,7 +244,8 @@ impl Work {
             if *run != before || began.elapsed() > STEP_DURATION || context.is_cancelled() {
                 return Ok(Flow::Continue);
             }
-            std::thread::sleep(POLL_PAUSE);
+            // A host holds its reply back while the job runs, so this only slows down calls that fail at once.
+            std::thread::sleep(POLL_PAUSE.saturating_sub(asked.elapsed()));
         }
     }
 }
@@ -317,12 +324,14 @@ impl BackUp {
 
     fn order(&self, cib: &Cib, owner: String) -> BackupJob {
         let vm = self.vm.as_deref();
+        let file =
+            vm.map_or_else(|| (CONFIGURATION_FILE.to_owned(), cib.to_xml()), |vm| settings_file(cib, vm));
         BackupJob::Create(BackupOrder {
             name: vm.unwrap_or(CLUSTER).to_owned(),
             owner,
             definition: vm.and_then(|vm| definition_of(cib, vm).ok()).map(|definition| definition.text),
             is_running: false,
-            files: vm.is_none().then(|| (CONFIGURATION_FILE.to_owned(), cib.to_xml())).into_iter().collect(),
+            files: [file].into(),
             is_full: self.is_full,
             limit_bytes_per_second: self.limit_bytes_per_second,
         })
@@ -341,7 +350,7 @@ impl Procedure for BackUp {
         let (name, target) = (self.vm.as_deref().unwrap_or(CLUSTER), &self.target);
         let own =
             [Subject::Resource(format!("{OF_NAME}{name}")), Subject::Shared(format!("{OF_TARGET}{target}"))];
-        let series = self.is_in_series.then(|| Subject::Resource(format!("{OF_SERIES}{target}")));
+        let series = self.is_in_series.then(|| series_subject(target));
         own.into_iter().chain(self.vm.clone().map(Subject::Shared)).chain(series).collect()
     }
 

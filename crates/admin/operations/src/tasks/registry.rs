@@ -24,6 +24,7 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     registry.add::<crate::ImportVm>();
     registry.add::<crate::RestoreVm>();
     registry.add::<crate::RestoreInPlace>();
+    registry.add::<crate::RestoreInSeries>();
     registry.add::<crate::TestRestore>();
     registry.add::<crate::ChangeVm>();
     registry.add::<crate::ChangeDevices>();

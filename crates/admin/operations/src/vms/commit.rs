@@ -14,6 +14,7 @@ use hafen_vm_definition::VmDefinition;
 use serde::{Deserialize, Serialize};
 
 use super::disks::{NewDisks, named_files};
+use super::labels::ensure_tag;
 use super::restore::RestoreTask;
 use super::template::refuse_during_clones;
 use super::trim::trimmed;
@@ -53,6 +54,9 @@ pub struct VmWork {
     /// Whether the original is a template. The task does not hold it, so that several can copy it at once.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_original_shared: bool,
+    /// The tags that a restored VM gets at the commit.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    tags: BTreeSet<String>,
 }
 
 impl VmWork {
@@ -91,6 +95,10 @@ impl VmWork {
             awaits_probes,
             awaits_start: is_new && (awaits_start || change.first_start.is_some()),
             first_start: change.first_start,
+            tags: match change.restore {
+                Some(RestoreTask::NewVm { tags }) => tags,
+                _ => BTreeSet::new(),
+            },
             vms,
         }
     }
@@ -176,7 +184,7 @@ impl VmWork {
         let (base, work) = (parse(&self.configurations[0])?, parse(&self.configurations[1])?);
         let own: Vec<VmDefinition> =
             all_stored(&work).filter(|(id, _)| self.vms.contains(id)).map(|(_, vm)| vm).collect();
-        context.cluster().change_unasked(|cib| {
+        let warnings = context.cluster().change_unasked(|cib| {
             self.disks.check_original(cib)?;
             own.iter().try_for_each(|vm| crate::images::check_kept(cib, vm))?;
             for (other, theirs) in all_stored(cib).filter(|(id, _)| !self.vms.contains(id)) {
@@ -184,12 +192,23 @@ impl VmWork {
                     return refuse(format!("{other} was added meanwhile, and has {what}"));
                 }
             }
-            merged(&base, &work, cib).map_err(Failure::Conflicts)
+            merged(&base, &work, cib).map_err(Failure::Conflicts)?;
+            Ok(self.add_tags(cib))
         })?;
+        warnings.into_iter().for_each(|warning| context.warn(warning));
         if let Some(note) = context.cluster().take_note() {
             context.set_output(&note);
         }
         Ok(())
+    }
+
+    /// Returns a warning for each tag that the new VM cannot have any more. That is no reason to discard its disks.
+    fn add_tags(&self, cib: &mut Cib) -> Vec<String> {
+        let vm = self.vms.first().map_or("", String::as_str);
+        let add = |tag: &String| {
+            ensure_tag(cib, vm, tag).err().map(|why| format!("{vm} does not get its tag {tag} back ({why})"))
+        };
+        self.tags.iter().filter_map(add).collect()
     }
 
     fn follow_up(&self, context: &mut TaskContext) {
@@ -339,7 +358,7 @@ impl Cluster {
                 let on_conflict = self.on_conflict(&[task.vm.as_str()])?;
                 return self.submit(task.as_ref(), on_conflict);
             }
-            Some(RestoreTask::NewVm) => {
+            Some(RestoreTask::NewVm { .. }) => {
                 return self.submit(&RestoreVm(VmWork::of(change, awaits_start)), OnConflict::Refuse);
             }
             None => {}

@@ -101,6 +101,13 @@ pub fn set_tags(cib: &mut Cib, vm: &str, wanted: &BTreeSet<String>) -> Result<()
     present.difference(wanted).try_for_each(|tag| remove_tag(cib, vm, tag))
 }
 
+/// Gives a VM a tag, unless it has it.
+pub(super) fn ensure_tag(cib: &mut Cib, vm: &str, tag: &str) -> Result<(), Failure> {
+    let mut all = tags_of(cib, vm);
+    all.insert(tag.to_owned());
+    set_tags(cib, vm, &all)
+}
+
 fn add_tag(cib: &mut Cib, vm: &str, name: &str) -> Result<(), Failure> {
     let known = tags(cib).find(|one| one.id() == Some(name)).map(Element::node);
     let tag = match known {

@@ -2,6 +2,8 @@
 
 mod configuration;
 mod in_place;
+mod series;
+mod settings;
 mod test;
 
 use std::collections::BTreeSet;
@@ -12,7 +14,9 @@ use hafen_vm_definition::{
     CloudInit, DiskFormat, FIRMWARE_STATE_MIB, Hypervisor, PathRole, Requirement, RestorePlan, StateKind,
     VmDefinition,
 };
+use serde::{Deserialize, Serialize};
 
+use self::settings::SavedSettings;
 use super::disks::named_files;
 use super::firmware::blank;
 use super::planned_disks::folder_of;
@@ -23,17 +27,20 @@ use crate::hypervisor::{
 };
 use crate::pools::{pool_of_volume, pools};
 use crate::problems::names;
-use crate::{Cluster, Failure, backups, images};
+use crate::{Cluster, Failure, images};
 
 pub use configuration::ConfigurationPart;
 pub use in_place::RestoreInPlace;
+pub use series::{MissingVms, RestoreInSeries};
+pub(crate) use settings::settings_file;
 pub use test::{TestReport, TestRestore};
 
 /// Limit of the numbers that are tried for the name of a new disk.
 const NAMES_MAXIMUM: usize = 100;
 
 /// The spec of a restore.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct RestoreSpec {
     /// The VM's name in the backup.
     pub vm: String,
@@ -59,7 +66,7 @@ pub struct RestoreSpec {
 
 /// The task that applies a prepared restore.
 pub(super) enum RestoreTask {
-    NewVm,
+    NewVm { tags: BTreeSet<String> },
     InPlace(Box<RestoreInPlace>),
 }
 
@@ -97,9 +104,7 @@ impl FoundBackup {
     }
 
     fn time(&self) -> String {
-        let time =
-            i64::try_from(self.manifest.time_s).ok().and_then(|time| jiff::Timestamp::from_second(time).ok());
-        time.unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+        crate::backups::utc(self.manifest.time_s)
     }
 
     fn describe(&self) -> String {
@@ -282,12 +287,48 @@ impl PreparedChange {
         hosts.into_iter().filter(can).collect()
     }
 
+    /// Returns a restored definition under its name, with the VM's settings and the lines of the preview. A copy beside its original
+    /// gets a new identity and no settings: it would join the original's schedules and constraints, and check the original's address.
+    fn identify_restored(
+        &self,
+        found: &FoundBackup,
+        vm: VmDefinition,
+        name: &str,
+    ) -> Result<(VmDefinition, SavedSettings, Vec<String>), Failure> {
+        let shares_identity = |(_, other): &(String, VmDefinition)| {
+            vm.uuid.is_some() && other.uuid == vm.uuid || other.macs.iter().any(|mac| vm.macs.contains(mac))
+        };
+        if let Some((original, _)) = self.hosts.others(&self.base, name).into_iter().find(shares_identity) {
+            let lines = vec![
+                format!("  {original} exists, so {name} gets its own UUID and MAC addresses."),
+                format!("  It is a copy, without the tags, notes, settings and constraints of {original}."),
+                format!("Warning: a fixed IP address that is set inside {name} is still that of {original}."),
+            ];
+            let copy = vm.cloned(name, &[], identities()).map_err(Failure::Machine)?;
+            return Ok((
+                copy.with_renewed_cloud_init(&CloudInit::default())?,
+                SavedSettings::default(),
+                lines,
+            ));
+        }
+        let settings = SavedSettings::read(found);
+        let mut lines = vec![
+            "  It keeps its UUID and MAC addresses. The original must not run in another cluster.".to_owned(),
+        ];
+        lines.extend(
+            settings.is_none().then(|| format!("Warning: the backup lacks the tags and settings of {name}.")),
+        );
+        let vm = vm.with_name(name).map_err(Failure::Machine)?.after_removed(&self.base)?;
+        Ok((vm, settings.unwrap_or_default(), lines))
+    }
+
+    /// Returns the tags that the new VM should get.
     fn restore_as_new(
         &mut self,
         found: &FoundBackup,
         spec: &RestoreSpec,
         restrict: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<BTreeSet<String>, Failure> {
         let name = spec.name.as_ref().unwrap_or(&spec.vm);
         if spec.name.is_none() && self.base.resource(name).is_some() {
             return refuse(Objection::new(
@@ -298,59 +339,28 @@ impl PreparedChange {
         }
         self.must_be_free(name)?;
         let (vm, files) = self.plan_restore(found, spec, name, Purpose::NewVm)?;
-        let shares_identity = |(_, other): &(String, VmDefinition)| {
-            vm.uuid.is_some() && other.uuid == vm.uuid || other.macs.iter().any(|mac| vm.macs.contains(mac))
-        };
-        let mut notes = Vec::new();
-        let vm = match self.hosts.others(&self.base, name).into_iter().find(shares_identity) {
-            Some((original, _)) => {
-                notes.push(format!("  {original} exists, so {name} gets its own UUID and MAC addresses."));
-                notes.push(format!(
-                    "Warning: a fixed IP address that is set inside {name} is still that of {original}."
-                ));
-                let copy = vm.cloned(name, &[], identities()).map_err(Failure::Machine)?;
-                copy.with_renewed_cloud_init(&CloudInit::default())?
-            }
-            None => {
-                notes.push(
-                    "  It keeps its UUID and MAC addresses. The original must not run in another cluster."
-                        .to_owned(),
-                );
-                vm.with_name(name).map_err(Failure::Machine)?.after_removed(&self.base)?
-            }
-        };
+        let (vm, settings, notes) = self.identify_restored(found, vm, name)?;
+        let starts = spec.starts && !settings.is_template;
         let homes = self.restoring_hosts(self.homes(name, &[]));
         let fit = self.fit_new(&vm, &files, &homes)?;
         self.judge(name, &vm, &fit, restrict)?;
-        self.add_new(vm, &fit, files, (!spec.starts).then_some(("target-role", "Stopped")).as_slice())?;
+        self.add_new(vm, &fit, files, (!starts).then_some(("target-role", "Stopped")).as_slice())?;
         self.lines.extend(notes);
+        self.lines.extend(settings.apply(&mut self.work, name));
         self.next_steps = Vec::from_iter(
-            (!spec.starts).then(|| format!("{name} is off. Start it with `hafen vm start {name}`.")),
+            (!starts && !settings.is_template)
+                .then(|| format!("{name} is off. Start it with `hafen vm start {name}`.")),
         );
         self.title = Some(if *name == spec.vm {
             format!("Restore {name}")
         } else {
             format!("Restore {} as {name}", spec.vm)
         });
-        self.restore = Some(RestoreTask::NewVm);
-        Ok(())
+        Ok(settings.tags)
     }
 }
 
 impl Cluster {
-    /// Returns the VMs that have a backup in a target, and that the cluster lacks. The newest come first, so that a renamed VM gets
-    /// its identity under its last name.
-    pub fn vms_to_restore(&mut self, target: Option<&str>) -> Result<Vec<String>, Failure> {
-        let (cib, mut seen) = (self.cib(false)?, BTreeSet::new());
-        let all =
-            self.list_backups(&backups::named_target(&cib, target)?, None)?.into_iter().map(|one| one.name);
-        Ok(all
-            .filter(|name| {
-                name != backups::CLUSTER && cib.resource(name).is_none() && seen.insert(name.clone())
-            })
-            .collect())
-    }
-
     /// Prepares a restore. With `restrict`, the VM is banned from the hosts that lack something it needs.
     pub fn prepare_restore(&mut self, spec: &RestoreSpec, restrict: bool) -> Result<PreparedChange, Failure> {
         let found = FoundBackup::find(self, &spec.vm, spec.target.as_deref(), spec.backup.as_deref())?;
@@ -358,8 +368,9 @@ impl Cluster {
         if spec.is_in_place {
             self.prepare_in_place(&mut change, &found, spec, restrict)?;
         } else {
-            change.restore_as_new(&found, spec, restrict)?;
+            let tags = change.restore_as_new(&found, spec, restrict)?;
             change = self.foresee(change)?;
+            change.restore_tags(spec.name.as_ref().unwrap_or(&spec.vm), &tags);
         }
         change.lines.insert(0, found.describe());
         Ok(change)

@@ -111,7 +111,8 @@ impl FromStr for DiskSpec {
 }
 
 /// Options for new disks. Without a folder or a pool, they go to `vm-folder`, or else to the only pool.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
 pub struct Storage {
     /// A shared folder.
     pub folder: Option<String>,

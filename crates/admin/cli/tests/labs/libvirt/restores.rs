@@ -198,6 +198,8 @@ fn full_a_new_cluster_restores_all_vms_with_their_rules() {
     fails(&new, &format!("backup restore --all --folder {pool}"), &kernel);
     new.hafen(&format!("backup restore --all --map-pool {old_pool}={pool} --trust-definition"));
     assert_eq!(identity(&new, &pool), before);
+    let shown = new.hafen("crm configure show");
+    assert!(shown.contains("tag nightly vm1") && !shown.contains("location near"), "{shown}");
     assert!(new.hafen("backup restore --all").contains("no backup of a VM that the cluster lacks"));
 
     new.hafen(&format!(

@@ -7,8 +7,10 @@ use std::path::Path;
 
 use anyhow::Context;
 use hafen_cib::text::printable;
-use hafen_operations::tasks::{OnConflict, TaskId, Until};
-use hafen_operations::{Cluster, ConfigurationPart, Failure, RestoreSpec, TestRestore};
+use hafen_operations::tasks::{OnConflict, TaskId, TaskState, Until};
+use hafen_operations::{
+    Cluster, ConfigurationPart, Failure, MissingVms, PreparedChange, RestoreSpec, TestRestore,
+};
 use hafen_terminal::guard;
 
 use super::create::storage;
@@ -17,7 +19,6 @@ use crate::arguments::restore::{BackupChoice, ConfigurationPartName, Restore, Re
 use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
 use crate::commands::editing::{self, confirm_or_decline, guard_settings};
 use crate::commands::task::follow;
-use crate::exit::WrongInput;
 use crate::target;
 
 pub(crate) fn run(command: RestoreCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
@@ -46,25 +47,19 @@ fn finish(cluster: &mut Cluster, task: TaskId, options: &FollowOptions) -> anyho
     Ok(result.is_some())
 }
 
-fn restore_one(
-    cluster: &mut Cluster,
-    spec: &RestoreSpec,
-    how: &PreviewOptions,
-    mode: Mode,
-) -> anyhow::Result<()> {
-    let mut change = cluster.prepare_restore(spec, how.restrict)?;
-    if mode != Mode::Apply {
-        change
-            .lines
-            .iter()
-            .chain(&guard::lines(&change.preview))
-            .for_each(|line| outln!("{}", printable(line)));
+/// Prepares a restore, and prints its preview.
+fn previewed(cluster: &mut Cluster, spec: &RestoreSpec, restrict: bool) -> Result<PreparedChange, Failure> {
+    let change = cluster.prepare_restore(spec, restrict)?;
+    change.lines.iter().chain(&guard::lines(&change.preview)).for_each(|line| outln!("{}", printable(line)));
+    Ok(change)
+}
+
+fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
+    let mut change = previewed(cluster, spec, how.restrict)?;
+    if how.dry_run {
+        return Ok(());
     }
-    match mode {
-        Mode::Preview => return Ok(()),
-        Mode::PreviewAndApply => confirm_or_decline(how.assume_yes.yes, "Go on?")?,
-        Mode::Apply => {}
-    }
+    confirm_or_decline(how.assume_yes.yes, "Go on?")?;
     let next_steps = std::mem::take(&mut change.next_steps);
     let task = cluster.submit_prepared(change, awaits_start(&how.follow))?;
     if finish(cluster, task.id, &how.follow)? {
@@ -73,36 +68,26 @@ fn restore_one(
     Ok(())
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    Preview,
-    Apply,
-    PreviewAndApply,
-}
-
-/// Restores one VM after the other, so that each sees the space and the addresses that the earlier ones have taken. A VM that
-/// fails does not hold up the others.
+/// Restores the VMs whose preview succeeds, and then fails for the others.
 fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
-    if how.follow.detach {
-        return Err(
-            WrongInput("--all restores one VM after the other, so it cannot detach".to_owned()).into()
-        );
-    }
-    let (mut vms, mut failures) = (cluster.vms_to_restore(spec.target.as_deref())?, Vec::new());
-    if vms.is_empty() {
-        outln!("The target has no backup of a VM that the cluster lacks.");
-    }
-    for mode in [Mode::Preview, Mode::Apply] {
-        if mode == Mode::Apply && (how.dry_run || vms.is_empty()) {
-            break;
-        } else if mode == Mode::Apply {
-            failures.iter().for_each(|why| outln!("Left out: {why}"));
-            confirm_or_decline(how.assume_yes.yes, "Go on?")?;
-        }
-        vms.retain(|vm| {
-            let result = restore_one(cluster, &RestoreSpec { vm: vm.clone(), ..spec.clone() }, how, mode);
-            result.map_err(|error| failures.push(printable(&format!("{vm}: {error}")))).is_ok()
-        });
+    let MissingVms { mut vms, notes } = cluster.missing_vms(spec.target.as_deref())?;
+    let mut failures = Vec::new();
+    vms.retain(|vm| {
+        let result = previewed(cluster, &RestoreSpec { vm: vm.clone(), ..spec.clone() }, how.restrict);
+        result.map_err(|error| failures.push(printable(&format!("{vm}: {error}")))).is_ok()
+    });
+    notes.iter().for_each(|line| outln!("{}", printable(line)));
+    if !how.dry_run && !vms.is_empty() {
+        failures.iter().for_each(|why| outln!("Left out: {why}"));
+        confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+        let ids: Vec<TaskId> =
+            cluster.submit_restores(&vms, spec, how.restrict)?.iter().map(|task| task.id).collect();
+        let followed = follow(cluster, &ids, &how.follow, Until::Ended);
+        // Some restores may have succeeded although others have failed.
+        let tasks = ids.iter().filter_map(|id| cluster.task(*id).ok());
+        let results = tasks.filter(|task| task.state == TaskState::Succeeded).filter_map(|task| task.result);
+        results.for_each(|result| outln!("{}.", printable(&result.message)));
+        followed?;
     }
     if failures.is_empty() { Ok(()) } else { Err(Failure::Machine(failures.join("\nhafen: ")).into()) }
 }
@@ -125,7 +110,7 @@ fn restore(cluster: &mut Cluster, options: &Restore) -> anyhow::Result<()> {
     if options.all {
         restore_all(cluster, &spec, how)?;
     } else {
-        restore_one(cluster, &spec, how, if how.dry_run { Mode::Preview } else { Mode::PreviewAndApply })?;
+        restore_one(cluster, &spec, how)?;
     }
     if how.dry_run {
         outln!("Nothing was changed (--dry-run).");

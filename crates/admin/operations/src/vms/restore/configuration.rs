@@ -16,7 +16,10 @@ use crate::{Cluster, Failure, backups};
 
 const FILE: &str = "cib.xml";
 /// The parts of the ids of constraints that describe a moment: a move, a first start, or what a host has lacked.
-const PASSING_IDS: [&str; 5] = ["cli-prefer-", "cli-ban-", "-first-start", "-unfit-", "-lacks-on-"];
+pub(super) const PASSING_IDS: [&str; 5] =
+    ["cli-prefer-", "cli-ban-", "-first-start", "-unfit-", "-lacks-on-"];
+/// The attributes by which a constraint names a resource.
+pub(super) const NAMING_ATTRIBUTES: [&str; 4] = ["rsc", "with-rsc", "first", "then"];
 
 /// A part of a saved configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +45,7 @@ fn rules(saved: &Cib, present: &Cib) -> String {
         }
     }
     let fits = |one: Element<'_>| {
-        let named = ["rsc", "with-rsc", "first", "then"].into_iter().filter_map(|name| one.attribute(name));
+        let named = NAMING_ATTRIBUTES.into_iter().filter_map(|name| one.attribute(name));
         named.chain(one.id().filter(|_| one.name() == "resource_ref")).all(|id| known.contains(id))
             && one.attribute("node").is_none_or(|host| present.configured_node(host).is_some())
             && one
