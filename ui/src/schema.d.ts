@@ -1681,6 +1681,57 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v2/backup-targets/{name}/configuration": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Returns the cluster's configuration out of a backup, or `only` its `site` file or its `rules`. Nothing is changed. */
+        get: operations["saved_configuration"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}/prune": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Removes the backups that no schedule keeps, and frees their space. The cluster does this daily. */
+        post: operations["prune_backups"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v2/backup-targets/{name}/restore-all": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Starts a task for each VM that has a backup in a target and that the cluster lacks. They run one after the other. */
+        post: operations["restore_all"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v2/backup-targets/{name}/verify": {
         parameters: {
             query?: never;
@@ -2689,11 +2740,11 @@ export interface components {
             /** @description The path of a folder, or restic's `sftp:`, `s3:` or `rest:` address. */
             repository?: string | null;
         };
-        /** @description The reply to a request for backups. */
+        /** @description The reply to a request for several backups or restores. */
         BackupsResult: {
             dry_run: boolean;
             preview: string[];
-            /** @description One for each backup. While one is open, the status is 202. */
+            /** @description One for each. While one is open, the status is 202. */
             tasks: components["schemas"]["Task"][];
         };
         BalanceMove: {
@@ -4295,9 +4346,11 @@ export interface components {
             } | null;
             /** @description Delete the disks that a restore in place replaces. */
             delete_replaced?: boolean | null;
+            /** @description A shared folder for all disks. */
+            folder?: string | null;
             /** @description Replace the VM. One that runs is shut down once its new disks are verified, and started again. */
             in_place?: boolean | null;
-            /** @description Another name for the new VM. */
+            /** @description Another name for the new VM. In place, the name that the VM has now. */
             name?: string | null;
             /** @description The pool for all disks. By default each goes to the pool that it had. */
             pool?: string | null;
@@ -4308,10 +4361,26 @@ export interface components {
             start?: boolean | null;
             /** @description Not needed if there is only one. */
             target?: string | null;
+            /** @description Do not reserve the space of the disks. */
+            thin?: boolean | null;
             /** @description Keep the files and devices of the host that the backup's definition names. */
             trust_definition?: boolean | null;
             /** @description The VM's name in the backup. */
             vm: string;
+        };
+        /** @description The options of a restore of all VMs. `Restore` describes them. */
+        RestoreAll: {
+            bridges?: {
+                [key: string]: string;
+            } | null;
+            folder?: string | null;
+            pool?: string | null;
+            pools?: {
+                [key: string]: string;
+            } | null;
+            start?: boolean | null;
+            thin?: boolean | null;
+            trust_definition?: boolean | null;
         };
         /** @description The effects of a change. */
         Review: {
@@ -4327,6 +4396,13 @@ export interface components {
         };
         /** @description The result, as a message. */
         Said: {
+            text: string;
+        };
+        /** @description A part of the cluster's configuration out of a backup. */
+        SavedConfiguration: {
+            /** @description Names the backup and its time. */
+            source: string;
+            /** @description The site file, or else the crm language with masks for secrets. */
             text: string;
         };
         /** @description A step of a score. */
@@ -8275,6 +8351,147 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["BackupDetails"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    saved_configuration: {
+        parameters: {
+            query?: {
+                backup?: string;
+                only?: string;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SavedConfiguration"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    prune_backups: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ChangeResult"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    restore_all: {
+        parameters: {
+            query?: {
+                dry_run?: boolean;
+                restrict?: boolean;
+                wait?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["RestoreAll"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsResult"];
+                };
+            };
+            202: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsResult"];
                 };
             };
             404: {

@@ -41,6 +41,8 @@ test('a snapshot is taken, reverted to after the typed name, and deleted', async
   await typed.fill('build');
   await check('revert');
   await confirm(page, 'Revert');
+  // The task ends before the VM runs again, and a preview during its start may be refused.
+  hafen('crm_resource', '--wait');
   await button(page, 'Delete first').click();
   await confirm(page, 'Delete');
   await says(page, 'No snapshots');
@@ -120,5 +122,26 @@ test('a backup is restored beside its VM, and in place only after the typed name
   await restore.click();
   await says(page, 'build-restored is off');
   assert.match(hafen('vm', 'list'), /build-restored/);
+  assert.deepEqual(faults, []);
+});
+
+test('a deleted VM comes back with its tags, the configuration is downloaded, and the target is pruned', async () => {
+  hafen('vm', 'delete', 'build', '--delete-disks', '--wait');
+  await page.goto(`${url}/backups`);
+  await button(page, 'Browse nas').click();
+  await button(page, 'Restore missing VMs').click();
+  // The demo's VMs boot a kernel of the host.
+  await main.getByLabel('Trust the definitions').check();
+  await check('restore-all-form');
+  await button(page, 'Restore…').click();
+  await dialog(page).getByText('gets its tags back: dev').waitFor();
+  await confirm(page, 'Restore');
+  assert.deepEqual((await get('vms/build')).tags, ['dev']);
+  await main.getByRole('button', { name: /^Download the configuration/ }).click();
+  await field(page, 'Site file').check();
+  const [saved] = await Promise.all([page.waitForEvent('download'), button(page, 'Download').click()]);
+  assert.equal(saved.suggestedFilename(), 'site.toml');
+  await button(page, 'Prune nas').click();
+  await confirm(page, 'Prune');
   assert.deepEqual(faults, []);
 });

@@ -17,11 +17,18 @@ export async function backupsIn(target: string, vm: string) {
 export const backupDetails = (target: string, id: string) =>
   request<Schemas['BackupDetails']>('GET', `/api/v2/backup-targets/${name(target)}/backups/${name(id)}`);
 
+/** Reads the cluster's configuration out of a backup. Its secrets are masked. */
+export function savedConfiguration(target: string, id: string, part: 'all' | 'site' | 'rules') {
+  const query = `backup=${name(id)}${part === 'all' ? '' : `&only=${part}`}`;
+  return request<Schemas['SavedConfiguration']>('GET', `/api/v2/backup-targets/${name(target)}/configuration?${query}`);
+}
+
 /** A request that changes something, or with `isDryRun` only returns its preview. */
 export type Change = (isDryRun: boolean) => Promise<Schemas['ChangeResult'] | Schemas['BackupsResult']>;
 
 function change(method: 'PUT' | 'POST' | 'DELETE', path: string, body?: unknown, headers = {}): Change {
-  return (isDryRun) => request(method, `/api/v2/${path}?dry_run=${isDryRun}`, body, headers);
+  const start = `/api/v2/${path}${path.includes('?') ? '&' : '?'}`;
+  return (isDryRun) => request(method, `${start}dry_run=${isDryRun}`, body, headers);
 }
 
 /** Keeps an edit from overwriting another user's, and an addition from becoming an edit. */
@@ -37,5 +44,8 @@ export const changes = {
   run: (spec: Schemas['BackupRun']) => change('POST', 'backups', spec),
   verify: (target: string, readsData: boolean) =>
     change('POST', `backup-targets/${name(target)}/verify`, { read_data: readsData }),
+  prune: (target: string) => change('POST', `backup-targets/${name(target)}/prune`, {}),
+  restoreAll: (target: string, options: Schemas['RestoreAll'], restrict: boolean) =>
+    change('POST', `backup-targets/${name(target)}/restore-all?restrict=${restrict}`, options),
   test: (spec: Schemas['TestRestoreOptions']) => change('POST', 'test-restores', spec),
 };

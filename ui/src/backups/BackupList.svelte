@@ -10,6 +10,8 @@
   import Card from '../parts/Card.svelte';
   import Waiting from '../parts/Waiting.svelte';
   import { confirm } from './change';
+  import ConfigurationForm from './ConfigurationForm.svelte';
+  import RestoreAllForm from './RestoreAllForm.svelte';
   import RestoreForm from './RestoreForm.svelte';
 
   /** The backups in a target: those of `vm`, or without one the newest of each VM. `choose` shows another target. */
@@ -32,12 +34,17 @@
   const rows = $derived(vm || only ? (found.value ?? []).filter((backup) => backup.vm === (vm || only)) : each);
   let limit = $state(STEP);
   let restore = $state.raw<{ vm: string; backup: Backup } | null>(null);
+  let configuration = $state.raw<Backup | null>(null);
+  let restoresAll = $state(false);
+  const lacksVms = $derived(!vm && each.some((backup) => backup.vm && !Object.hasOwn(view.machines, backup.vm)));
 
   const test = (vm: string, { id }: Backup) =>
     confirm({ title: `Test a backup of ${vm}`, verb: 'Test' }, changes.test({ vm, target, backup: id }));
 </script>
 
 {#if restore}{#key restore}<RestoreForm {view} {target} {...restore} close={() => (restore = null)} />{/key}{/if}
+{#if restoresAll}<RestoreAllForm {target} close={() => (restoresAll = false)} />{/if}
+{#if configuration}<ConfigurationForm {target} backup={configuration} close={() => (configuration = null)} />{/if}
 <Card title="Backups in {target}">
   {#snippet actions()}
     <div class="actions filters">
@@ -48,6 +55,7 @@
       {#if overview.targets.length > 1}
         <Choice label="Shown target" value={target} among={overview.targets.map(({ name }) => name)} {choose} />
       {/if}
+      {#if lacksVms}<button class="quiet" onclick={() => (restoresAll = true)}>Restore missing VMs</button>{/if}
       <button class="quiet" disabled={found.isWaiting} onclick={found.retry}>Reload</button>
     </div>
   {/snippet}
@@ -81,6 +89,10 @@
                   Restore
                 </button>
                 <button aria-label="Test {name} from {time}" onclick={() => test(name, backup)}>Test</button>
+              {:else}
+                <button aria-label="Download the configuration from {time}" onclick={() => (configuration = backup)}>
+                  Download
+                </button>
               {/if}
             </td>
           </tr>

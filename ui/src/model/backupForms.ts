@@ -1,4 +1,4 @@
-/** The forms of a backup target and of a schedule. */
+/** The forms of a backup target, of a schedule, and of a restore of all VMs. */
 import type { Schedule, Target } from './backups';
 import { given } from './choices';
 import { duration } from './format';
@@ -175,5 +175,45 @@ export function scheduleOptions(form: ScheduleForm): Schemas['BackupScheduleOpti
     limit_bytes_per_second: Math.ceil(Number(form.limit) * MIB),
     verify_every_seconds: Number(form.verifyEvery),
     test_restore_every_seconds: Number(form.testEvery),
+  };
+}
+
+export const restoreAllForm = () => ({
+  /** Empty for the pools that the disks had. */
+  pool: '',
+  pools: '',
+  bridges: '',
+  isThin: false,
+  starts: false,
+  isTrusted: false,
+  restrict: false,
+});
+
+type RestoreAllForm = ReturnType<typeof restoreAllForm>;
+
+/** Reads pairs such as `san=nas, /srv/vms=nas`. Returns `null` if one is malformed. */
+function mapping(text: string): Record<string, string> | null {
+  const pairs: [string, string][] = [];
+  for (const part of text.split(',').filter((one) => one.trim())) {
+    const [old, chosen, ...more] = part.split('=').map((word) => word.trim());
+    if (!old || !chosen || more.length) return null;
+    pairs.push([old.replace(/\/+$/, ''), chosen]);
+  }
+  return Object.fromEntries(pairs);
+}
+
+export function restoreAllErrors({ pools, bridges }: RestoreAllForm): Errors {
+  const hint = 'Write OLD=NEW, with commas between the pairs.';
+  return errorsOf({ pools: !mapping(pools) && hint, bridges: !mapping(bridges) && hint });
+}
+
+export function restoreAllOptions(form: RestoreAllForm): Schemas['RestoreAll'] {
+  return {
+    pool: given(form.pool),
+    pools: mapping(form.pools),
+    bridges: mapping(form.bridges),
+    thin: form.isThin,
+    start: form.starts,
+    trust_definition: form.isTrusted,
   };
 }

@@ -4,6 +4,9 @@ import { backupAge } from './backupAge';
 import {
   intervals,
   keepText,
+  restoreAllErrors,
+  restoreAllForm,
+  restoreAllOptions,
   scheduleErrors,
   scheduleForm,
   scheduleOptions,
@@ -163,6 +166,16 @@ test('an untouched form of a schedule changes nothing', () => {
   expect(scheduleErrors(form, nightly, ['nightly'])).toEqual({});
   const wrong = { ...form, vms: [], tags: [], keep: { last: '0' }, limit: 'fast' };
   expect(Object.keys(scheduleErrors(wrong, nightly, []))).toEqual(['vms', 'keep', 'limit']);
+});
+
+test('a restore of all VMs starts and trusts nothing by default, and takes only whole pairs', () => {
+  const form = restoreAllForm();
+  expect(restoreAllErrors(form)).toEqual({});
+  expect(restoreAllOptions(form)).toMatchObject({ pool: null, start: false, trust_definition: false });
+  const { pools, bridges } = restoreAllOptions({ ...form, pools: ' san = nas, /srv/vms/=nas,', bridges: 'br0=lan' });
+  expect([pools, bridges]).toEqual([{ san: 'nas', '/srv/vms': 'nas' }, { br0: 'lan' }]);
+  for (const wrong of ['san', 'san=', '=nas', 'a=b c=d'])
+    expect(Object.keys(restoreAllErrors({ ...form, pools: wrong, bridges: wrong }))).toEqual(['pools', 'bridges']);
 });
 
 test('a snapshot gets a free name, and only a frozen one counts as consistent', () => {

@@ -55,6 +55,9 @@
     list?.scrollIntoView({ block: 'nearest' });
   }
 
+  const prune = (name: string) =>
+    confirm({ title: `Remove old backups from ${name}`, verb: 'Prune', isDangerous: true }, changes.prune(name));
+
   function remove(name: string): void {
     const wording = { title: `Remove backup target ${name}`, verb: 'Remove', isDangerous: true };
     confirm({ ...wording, done: `${name} was removed.` }, changes.removeTarget(name));
@@ -149,6 +152,9 @@
                     <button aria-label="Browse {name}" onclick={() => browse(name)}>Browse</button>
                     <button aria-label="Verify {name}" onclick={() => (open = { form: 'verify', target: name })}>
                       Verify
+                    </button>
+                    <button aria-label="Prune {name}" disabled={target.append_only} onclick={() => prune(name)}>
+                      Prune
                     </button>
                     <button aria-label="Edit target {name}" onclick={() => (open = { form: 'target', old: target })}>
                       Edit

@@ -191,7 +191,7 @@ impl VmChange {
             Self::Delete { vm, .. }
             | Self::RemoveDrive { vm, deletes: Some(true), .. }
             | Self::RevertSnapshot { vm, .. } => Some(vm),
-            Self::Restore { restore } if restore.in_place == Some(true) => Some(&restore.vm),
+            Self::Restore { restore } if restore.in_place == Some(true) => Some(restore.subject()),
             _ => None,
         }
     }

@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
 
-use self::backups::{restores, schedules, targets};
+use self::backups::{recovery, restores, schedules, targets};
 use self::tasks::TaskView;
 use super::Right;
 use super::guests::VmChange;
@@ -38,10 +38,44 @@ use crate::access::User;
 use crate::answers::{ApiError, RefusalCode};
 use crate::server::Console;
 
-/// All routes with their rights. A creator's token also has the administrator's right, for `PUT` and `DELETE` of its VMs.
-pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Console>>)> {
-    use Right::{Administrator, Operator, Public, Session, Viewer};
+type Route = (Method, &'static str, Right, MethodRouter<Arc<Console>>);
+
+fn backup_routes() -> Vec<Route> {
+    use Right::{Administrator, Viewer};
     vec![
+        (Method::GET, "/api/v2/backup-targets", Viewer, get(targets::list)),
+        (Method::PUT, "/api/v2/backup-targets/{name}", Administrator, put(targets::put)),
+        (Method::DELETE, "/api/v2/backup-targets/{name}", Administrator, delete(targets::delete)),
+        (Method::GET, "/api/v2/backup-targets/{name}/backups", Administrator, get(backups::list)),
+        (Method::GET, "/api/v2/backup-targets/{name}/backups/{id}", Administrator, get(restores::details)),
+        (Method::POST, "/api/v2/backup-targets/{name}/verify", Administrator, post(backups::verify)),
+        (Method::POST, "/api/v2/backup-targets/{name}/prune", Administrator, post(backups::prune)),
+        (
+            Method::POST,
+            "/api/v2/backup-targets/{name}/restore-all",
+            Administrator,
+            post(recovery::restore_all),
+        ),
+        (
+            Method::GET,
+            "/api/v2/backup-targets/{name}/configuration",
+            Administrator,
+            get(recovery::configuration),
+        ),
+        (Method::GET, "/api/v2/backup-schedules", Viewer, get(schedules::list)),
+        (Method::PUT, "/api/v2/backup-schedules/{name}", Administrator, put(schedules::put)),
+        (Method::DELETE, "/api/v2/backup-schedules/{name}", Administrator, delete(schedules::delete)),
+        (Method::GET, "/api/v2/backup-status", Viewer, get(backups::status)),
+        (Method::POST, "/api/v2/backups", Administrator, post(backups::run)),
+        (Method::POST, "/api/v2/restores", Administrator, post(restores::restore)),
+        (Method::POST, "/api/v2/test-restores", Administrator, post(restores::test)),
+    ]
+}
+
+/// All routes with their rights. A creator's token also has the administrator's right, for `PUT` and `DELETE` of its VMs.
+pub(crate) fn routes() -> Vec<Route> {
+    use Right::{Administrator, Operator, Public, Session, Viewer};
+    let mut all = vec![
         (Method::GET, "/healthz", Public, get(health::health)),
         (Method::GET, "/api/v2/vms", Viewer, get(vms::list)),
         (Method::GET, "/api/v2/vms/{name}", Viewer, get(vms::show)),
@@ -70,19 +104,6 @@ pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Con
             Administrator,
             post(snapshots::revert),
         ),
-        (Method::GET, "/api/v2/backup-targets", Viewer, get(targets::list)),
-        (Method::PUT, "/api/v2/backup-targets/{name}", Administrator, put(targets::put)),
-        (Method::DELETE, "/api/v2/backup-targets/{name}", Administrator, delete(targets::delete)),
-        (Method::GET, "/api/v2/backup-targets/{name}/backups", Administrator, get(backups::list)),
-        (Method::GET, "/api/v2/backup-targets/{name}/backups/{id}", Administrator, get(restores::details)),
-        (Method::POST, "/api/v2/backup-targets/{name}/verify", Administrator, post(backups::verify)),
-        (Method::GET, "/api/v2/backup-schedules", Viewer, get(schedules::list)),
-        (Method::PUT, "/api/v2/backup-schedules/{name}", Administrator, put(schedules::put)),
-        (Method::DELETE, "/api/v2/backup-schedules/{name}", Administrator, delete(schedules::delete)),
-        (Method::GET, "/api/v2/backup-status", Viewer, get(backups::status)),
-        (Method::POST, "/api/v2/backups", Administrator, post(backups::run)),
-        (Method::POST, "/api/v2/restores", Administrator, post(restores::restore)),
-        (Method::POST, "/api/v2/test-restores", Administrator, post(restores::test)),
         (Method::POST, "/api/v2/imports", Administrator, post(imports::import)),
         (Method::GET, "/api/v2/images", Viewer, get(images::list)),
         (Method::GET, "/api/v2/images/{name}", Viewer, get(images::show)),
@@ -100,7 +121,9 @@ pub(crate) fn routes() -> Vec<(Method, &'static str, Right, MethodRouter<Arc<Con
         (Method::GET, "/api/v2/tasks/{id}", Session, get(tasks::show)),
         (Method::POST, "/api/v2/tasks/{id}/cancel", Operator, post(tasks::cancel)),
         (Method::POST, "/api/v2/tasks/{id}/resume", Operator, post(tasks::resume)),
-    ]
+    ];
+    all.extend(backup_routes());
+    all
 }
 
 /// A setting that a request changes.

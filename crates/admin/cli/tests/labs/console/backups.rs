@@ -96,6 +96,42 @@ fn a_backup_is_listed_and_restored(fixture: &Fixture, admin: &Program<'_>, viewe
     admin.does("POST /api/v2/backup-targets/nas/verify?wait=50", &json!({ "read_data": true }));
 }
 
+fn a_lost_vm_comes_back_with_its_settings(fixture: &Fixture, admin: &Program<'_>) {
+    let (route, nothing) = ("/api/v2/backup-targets/nas", json!({}));
+    assert_eq!(admin.get("vms/copy")["tags"], json!([]));
+    fixture.run("host1", "hafen crm configure location near web 10: host1");
+    admin.does("POST /api/v2/backups?wait=50", &json!({ "vms": ["web"], "cluster": true }));
+    fixture.run("host1", "hafen vm delete web --delete-disks --wait");
+
+    let dry = admin.does(&format!("POST {route}/restore-all?dry_run=true"), &nothing);
+    assert!(
+        dry["tasks"] == json!([]) && dry["preview"].to_string().contains("its constraints near"),
+        "{dry}"
+    );
+    let nowhere = json!({ "pool": "nowhere" });
+    assert_eq!(admin.code(&format!("POST {route}/restore-all?dry_run=true"), &nowhere), "422 invalid");
+    for count in [1, 0] {
+        let done = admin.does(&format!("POST {route}/restore-all?wait=50"), &nothing);
+        assert_eq!(done["tasks"].as_array().map(Vec::len), Some(count), "{done}");
+    }
+    let web = admin.get("vms/web");
+    assert!(web["tags"] == json!(["shop"]) && web["priority"] == 7, "{web}");
+    has_the_data(fixture, admin, "web");
+
+    let saved =
+        |query: &str| admin.get(&format!("backup-targets/nas/configuration{query}"))["text"].to_string();
+    assert!(saved("?only=rules").contains("location near web 10: host1"));
+    assert!(saved("?only=site").contains("[pool.fast]"));
+    let all = saved("");
+    assert!(all.contains("backup-target-nas") && !all.contains(SECRET), "{all}");
+
+    // No schedule is enabled, so all backups stay.
+    let before = admin.get("backup-targets/nas/backups");
+    let pruned = admin.does(&format!("POST {route}/prune?wait=50"), &nothing);
+    assert_eq!(pruned["task"]["state"], "succeeded", "{pruned}");
+    assert_eq!(admin.get("backup-targets/nas/backups"), before);
+}
+
 #[test]
 fn full_snapshots_backups_and_restores_work_through_the_api() {
     let Some(fixture) = require_program("restic").then(|| Fixture::cluster(1)).flatten() else { return };
@@ -109,7 +145,7 @@ fn full_snapshots_backups_and_restores_work_through_the_api() {
     let console = Console::start(&fixture.lab, "host1");
     let admin = Program::add(&fixture.lab, &console, "boss --role administrator");
     let viewer = Program::add(&fixture.lab, &console, "watch --role viewer");
-    let web = json!({ "state": "stopped", "memory_mib": 32, "bridges": ["br0"], "disks": [{ "pool": "fast", "size_mib": 2 }] });
+    let web = json!({ "state": "stopped", "memory_mib": 32, "tags": ["shop"], "priority": 7, "bridges": ["br0"], "disks": [{ "pool": "fast", "size_mib": 2 }] });
     admin.does("PUT /api/v2/vms/web?wait=50", &web);
     let disk = disk_of(&admin, "web")["path"].take();
     fixture.run(
@@ -120,6 +156,7 @@ fn full_snapshots_backups_and_restores_work_through_the_api() {
     snapshots_and_a_move(&fixture, &admin, &viewer);
     a_target_and_a_schedule(&format!("{}/repository", shared.display()), &admin, &viewer);
     a_backup_is_listed_and_restored(&fixture, &admin, &viewer);
+    a_lost_vm_comes_back_with_its_settings(&fixture, &admin);
     let records = console.log() + &fixture.run("host1", "hafen task list --json && hafen config history");
     let history = viewer.does("GET /api/v1/history", &Value::Null).to_string();
     assert!(!records.contains(SECRET) && !history.contains(SECRET), "{records}{history}");

@@ -174,7 +174,7 @@ pub(super) fn path_on_host(path: &str) -> Result<&str, Failure> {
     }
 }
 
-pub(super) fn absolute(path: &Option<String>) -> Result<Option<String>, Failure> {
+pub(crate) fn absolute(path: &Option<String>) -> Result<Option<String>, Failure> {
     path.as_deref().map(|path| path_on_host(path).map(str::to_owned)).transpose()
 }
 

@@ -271,7 +271,7 @@ pub(crate) fn prepare(
         VmChange::SetTpm { vm, pool, state, .. } => {
             cluster.prepare_tpm_change(vm, &new_tpm(pool, state)?, restrict)
         }
-        VmChange::Restore { restore } => cluster.prepare_restore(&restore.spec(), restrict),
+        VmChange::Restore { restore } => cluster.prepare_restore(&restore.spec()?, restrict),
         VmChange::ImportDisk(disk) => import_disk(cluster, disk, restrict),
         VmChange::Rename { vm, name } => return rename(cluster, vm, name),
         VmChange::Delete { vm, with_disks } => return delete(cluster, vm, *with_disks),

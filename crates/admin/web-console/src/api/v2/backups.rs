@@ -1,5 +1,6 @@
 //! Runs, lists and verifies backups, and reports their results.
 
+pub(crate) mod recovery;
 pub(crate) mod restores;
 pub(crate) mod schedules;
 pub(crate) mod targets;
@@ -13,10 +14,10 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use hafen_cib::Cib;
 use hafen_operations::backups::{
-    self, BackupChange, BackupSpec, BackupState, BackupTarget, CLUSTER, JobKind, VerifyBackups,
+    self, BackupChange, BackupSpec, BackupState, BackupTarget, CLUSTER, JobKind, PruneBackups, VerifyBackups,
 };
 use hafen_operations::hypervisor::{Consistency, ListedBackup};
-use hafen_operations::tasks::{OnConflict, Procedure};
+use hafen_operations::tasks::{OnConflict, Procedure, Task};
 use hafen_operations::{Cluster, Failure, administers};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -112,12 +113,12 @@ pub(crate) struct BackupRun {
     limit_bytes_per_second: Option<u64>,
 }
 
-/// The reply to a request for backups.
+/// The reply to a request for several backups or restores.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct BackupsResult {
     dry_run: bool,
     preview: Vec<String>,
-    /// One for each backup. While one is open, the status is 202.
+    /// One for each. While one is open, the status is 202.
     tasks: Vec<TaskView>,
 }
 
@@ -298,10 +299,20 @@ pub(crate) async fn run(
         let begun = cluster.submit_backups(&prepared)?;
         Ok((prepared.lines, begun))
     });
-    let (preview, begun) = begun.await?;
+    await_all(&console, &user, begun.await?, dry_run, deadline).await
+}
+
+/// Waits for the tasks of a request, and replies with them and its preview.
+async fn await_all(
+    console: &Arc<Console>,
+    user: &User,
+    (preview, begun): (Vec<String>, Vec<Task>),
+    dry_run: bool,
+    deadline: Instant,
+) -> Result<Response, ApiError> {
     let mut all = Vec::new();
     for task in begun {
-        all.push(tasks::awaited(&console, &user, task, deadline).await);
+        all.push(tasks::awaited(console, user, task, deadline).await);
     }
     let is_open = all.iter().any(|task| !task.state.is_ended());
     if !is_open {
@@ -330,6 +341,27 @@ pub(crate) async fn verify(
         let mut preview = vec![format!("Check the repository of {name}, and that each backup has its data.")];
         preview.extend(read_data.then(|| "Download all data, and check its hashes.".to_owned()));
         submit(cluster, &VerifyBackups { target: name, read_data }, &preview, dry_run)
+    })
+    .await
+}
+
+/// Removes the backups that no schedule keeps, and frees their space. The cluster does this daily.
+#[utoipa::path(post, path = "/api/v2/backup-targets/{name}/prune", operation_id = "prune_backups",
+    params(("name" = String, Path), ("dry_run" = Option<bool>, Query), ("wait" = Option<u64>, Query)),
+    responses((status = 200, body = ChangeResult), (status = 202, body = ChangeResult), (status = 404, body = ApiError), (status = 422, body = ApiError)))]
+pub(crate) async fn prune(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(name): Path<String>,
+    Query(ChangeQuery { dry_run, wait, .. }): Query<ChangeQuery>,
+) -> Result<Response, ApiError> {
+    let what = (!dry_run).then(|| format!("remove old backups from {name}"));
+    let slot = console.repositories.slot(&name).await?;
+    change(&console, &user, what, wait, move |cluster| {
+        let _slot = slot;
+        let target = target_of(&administered(cluster)?, &name)?;
+        let preview = cluster.preview_prune(&target)?;
+        submit(cluster, &PruneBackups { target: name }, &preview, dry_run)
     })
     .await
 }

@@ -8,7 +8,7 @@ use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use hafen_operations::backups::{any_host, named_target};
 use hafen_operations::hypervisor::{ReadManifest, TPM_ITEM, UEFI_ITEM};
-use hafen_operations::{RestoreSpec, Storage, TestRestore};
+use hafen_operations::{Failure, RestoreSpec, Storage, TestRestore};
 use hafen_vm_definition::VmDefinition;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -17,12 +17,12 @@ use super::{administered, submit, target_of};
 use crate::access::User;
 use crate::answers::ApiError;
 use crate::api::guests::VmChange;
-use crate::api::guests::options::given;
+use crate::api::guests::options::{absolute, given};
 use crate::api::v2::{ChangeQuery, ChangeResult, begin, change, invalid};
 use crate::server::Console;
 
 /// A restore of a VM. By default it is a new VM under the name in the backup, and stays off.
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Restore {
     /// The VM's name in the backup.
@@ -30,22 +30,26 @@ pub(crate) struct Restore {
     /// Not needed if there is only one.
     pub(crate) target: Option<String>,
     /// The ID of the backup. By default the newest.
-    backup: Option<String>,
-    /// Another name for the new VM.
-    name: Option<String>,
+    pub(super) backup: Option<String>,
+    /// Another name for the new VM. In place, the name that the VM has now.
+    pub(super) name: Option<String>,
     /// Replace the VM. One that runs is shut down once its new disks are verified, and started again.
     pub(crate) in_place: Option<bool>,
     /// Delete the disks that a restore in place replaces.
-    delete_replaced: Option<bool>,
+    pub(super) delete_replaced: Option<bool>,
     /// The pool for all disks. By default each goes to the pool that it had.
-    pool: Option<String>,
+    pub(super) pool: Option<String>,
+    /// A shared folder for all disks.
+    pub(super) folder: Option<String>,
+    /// Do not reserve the space of the disks.
+    pub(super) thin: Option<bool>,
     /// Other pools, by those in the backup.
-    pools: Option<BTreeMap<String, String>>,
+    pub(super) pools: Option<BTreeMap<String, String>>,
     /// Other bridges, by those in the backup.
-    bridges: Option<BTreeMap<String, String>>,
-    start: Option<bool>,
+    pub(super) bridges: Option<BTreeMap<String, String>>,
+    pub(super) start: Option<bool>,
     /// Keep the files and devices of the host that the backup's definition names.
-    trust_definition: Option<bool>,
+    pub(super) trust_definition: Option<bool>,
 }
 
 /// A boot of a backup without a network. Its task fails unless the guest comes up.
@@ -75,21 +79,30 @@ pub(crate) struct BackupDisk {
 }
 
 impl Restore {
-    pub(crate) fn spec(&self) -> RestoreSpec {
+    /// The name of the VM that is created or replaced.
+    pub(crate) fn subject(&self) -> &str {
+        given(&self.name).unwrap_or(&self.vm)
+    }
+
+    pub(crate) fn spec(&self) -> Result<RestoreSpec, Failure> {
         let text = |field: &Option<String>| given(field).map(str::to_owned);
-        RestoreSpec {
+        Ok(RestoreSpec {
             vm: self.vm.clone(),
             target: text(&self.target),
             backup: text(&self.backup),
             name: text(&self.name),
             is_in_place: self.in_place == Some(true),
             deletes_replaced: self.delete_replaced == Some(true),
-            storage: Storage { pool: text(&self.pool), ..Storage::default() },
+            storage: Storage {
+                pool: text(&self.pool),
+                folder: absolute(&self.folder)?,
+                is_thin: self.thin == Some(true),
+            },
             pools: self.pools.clone().into_iter().flatten().collect(),
             bridges: self.bridges.clone().into_iter().flatten().collect(),
             starts: self.start == Some(true),
             is_trusted: self.trust_definition == Some(true),
-        }
+        })
     }
 }
 
@@ -132,7 +145,7 @@ pub(crate) async fn restore(
     Json(body): Json<Restore>,
 ) -> Result<Response, ApiError> {
     let how = if body.in_place == Some(true) { "in place" } else { "as a new VM" };
-    let what = (!query.dry_run).then(|| format!("restore {} {how}", body.vm));
+    let what = (!query.dry_run).then(|| format!("restore {} {how}", body.subject()));
     let wanted = VmChange::Restore { restore: Box::new(body) };
     let (slot, own, name) = (wanted.slot(&console).await?, Arc::clone(&console), user.name.clone());
     change(&console, &user, what, query.wait, move |cluster| {
