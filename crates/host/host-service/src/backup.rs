@@ -39,6 +39,8 @@ use crate::methods::Methods;
 const WORKER_VARIABLE: &str = "HAFEN_BACKUP_WORKER";
 /// Has restic's cache, the folders of running jobs, and the hashes of each VM's last backup.
 const CACHE_DIR: &str = "/var/cache/hafen-backup";
+/// The folder in [`CACHE_DIR`] with the folders of running jobs.
+const JOBS: &str = "jobs";
 /// Has a folder for each job, in which QEMU keeps the blocks that the guest overwrites.
 const SCRATCH_DIR: &str = "/var/lib/libvirt/qemu/hafen-backup";
 /// How long a call waits for the job to end.
@@ -101,15 +103,31 @@ fn age(path: &Path) -> Option<Duration> {
 }
 
 fn work_folder(record: &Record) -> PathBuf {
-    Path::new(CACHE_DIR).join("jobs").join(record.token())
+    Path::new(CACHE_DIR).join(JOBS).join(record.token())
 }
 
 fn scratch_folder(record: &Record) -> PathBuf {
     Path::new(SCRATCH_DIR).join(record.token())
 }
 
-/// Starts a supervisor for each job that has lost its own, and removes old records. It never waits.
+/// Removes the folders of jobs from before the host's last boot.
+fn remove_stale_folders() {
+    let parents = [Path::new(CACHE_DIR).join(JOBS), SCRATCH_DIR.into()];
+    // They are listed before the records, since a job has its record first.
+    let folders = Vec::from_iter(parents.iter().flat_map(fs::read_dir).flatten().flatten());
+    let records = Vec::from_iter(Record::all());
+    for folder in folders {
+        let name = folder.file_name();
+        if name != "lost+found" && !records.iter().any(|record| record.0.ends_with(&name)) {
+            let _ = fs::remove_dir_all(folder.path());
+        }
+    }
+}
+
+/// Starts a supervisor for each job that has lost its own, and removes what old jobs have left. It never waits.
 pub(crate) fn sweep() {
+    static STALE_FOLDERS: std::sync::Once = std::sync::Once::new();
+    STALE_FOLDERS.call_once(|| drop(std::thread::Builder::new().spawn(remove_stale_folders)));
     replace_lost_supervisors();
     for record in Record::all().filter(|record| !record.has(ORDER)) {
         if age(&record.0).is_some_and(|age| age > RECORD_LIFETIME) {

@@ -20,7 +20,7 @@ use rustix::fs::{FallocateFlags, fallocate, statvfs};
 
 use super::{
     ACTIVITY, JobResult, ORDER, Outcome, POLLED, RESULT, SCRATCH_DIR, WORKER_VARIABLE, age, interrupted,
-    scratch_folder, work_folder,
+    remove_stale_folders, scratch_folder, work_folder,
 };
 
 const WATCH_INTERVAL: Duration = Duration::from_millis(50);
@@ -69,20 +69,9 @@ pub(super) fn run(record: &Record) -> io::Result<()> {
     fs::remove_file(record.0.join(ORDER)).and(saved)
 }
 
-/// Removes the folders of jobs from before the host's last boot.
-fn remove_stale_folders(record: &Record) {
-    for own in [work_folder(record), scratch_folder(record)] {
-        for entry in own.parent().and_then(|all| fs::read_dir(all).ok()).into_iter().flatten().flatten() {
-            if entry.file_name() != "lost+found" && !record.0.with_file_name(entry.file_name()).exists() {
-                let _ = fs::remove_dir_all(entry.path());
-            }
-        }
-    }
-}
-
 fn start(record: &Record) -> io::Result<Child> {
     record.save(PID, &0)?;
-    remove_stale_folders(record);
+    remove_stale_folders();
     let mut command = record.process(WORKER_VARIABLE);
     command.new_process_group().die_with_parent(Signal::KILL);
     let worker =
