@@ -110,6 +110,9 @@ pub struct ListedBackup {
     pub id: String,
     /// The VM, or the name of a backup of files.
     pub name: String,
+    /// The VM's UUID in lower case, which a rename keeps. Empty if it has none.
+    #[serde(default)]
+    pub uuid: String,
     /// The cluster that made it.
     pub owner: String,
     /// The point in time that it shows.

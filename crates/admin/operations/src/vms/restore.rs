@@ -62,6 +62,8 @@ pub struct RestoreSpec {
     pub starts: bool,
     /// Whether the VM keeps the files and devices of the host that its backup names.
     pub is_trusted: bool,
+    /// Whether the restore fails, instead of making a copy, if another VM has the backup's UUID or one of its MAC addresses.
+    pub refuses_copy: bool,
 }
 
 /// The task that applies a prepared restore.
@@ -294,11 +296,17 @@ impl PreparedChange {
         found: &FoundBackup,
         vm: VmDefinition,
         name: &str,
+        refuses_copy: bool,
     ) -> Result<(VmDefinition, SavedSettings, Vec<String>), Failure> {
         let shares_identity = |(_, other): &(String, VmDefinition)| {
             vm.uuid.is_some() && other.uuid == vm.uuid || other.macs.iter().any(|mac| vm.macs.contains(mac))
         };
         if let Some((original, _)) = self.hosts.others(&self.base, name).into_iter().find(shares_identity) {
+            if refuses_copy {
+                return refuse(format!(
+                    "{original} has the UUID or a MAC address of {name}. For a copy, restore {name} alone"
+                ));
+            }
             let lines = vec![
                 format!("  {original} exists, so {name} gets its own UUID and MAC addresses."),
                 format!("  It is a copy, without the tags, notes, settings and constraints of {original}."),
@@ -339,7 +347,7 @@ impl PreparedChange {
         }
         self.must_be_free(name)?;
         let (vm, files) = self.plan_restore(found, spec, name, Purpose::NewVm)?;
-        let (vm, settings, notes) = self.identify_restored(found, vm, name)?;
+        let (vm, settings, notes) = self.identify_restored(found, vm, name, spec.refuses_copy)?;
         let starts = spec.starts && !settings.is_template;
         let homes = self.restoring_hosts(self.homes(name, &[]));
         let fit = self.fit_new(&vm, &files, &homes)?;

@@ -47,6 +47,7 @@ impl Snapshot {
         ListedBackup {
             id: self.tag("backup").to_owned(),
             name: self.tag("name").to_owned(),
+            uuid: self.tag("uuid").to_owned(),
             owner: self.tag("owner").to_owned(),
             time_s: self.number("time"),
             consistency: consistency.map(|(consistency, _)| *consistency).unwrap_or_default(),
@@ -59,13 +60,13 @@ impl Snapshot {
 
 /// Returns the tags of a backup's snapshot. They hold all that a list shows, so that needs no manifests.
 pub(super) fn tags(kind: &str, backup: &ListedBackup) -> String {
-    let ListedBackup { id, name, owner, time_s, bytes, read_bytes, added_bytes, .. } = backup;
+    let ListedBackup { id, name, uuid, owner, time_s, bytes, read_bytes, added_bytes, .. } = backup;
     let common = format!("{kind},backup={id},name={name},owner={owner},time={time_s}");
     if kind == DATA_TAG {
         return common;
     }
     let word = CONSISTENCIES.iter().find(|(one, _)| *one == backup.consistency).map_or("", |(_, word)| word);
-    format!("{common},consistency={word},bytes={bytes},read={read_bytes},added={added_bytes}")
+    format!("{common},uuid={uuid},consistency={word},bytes={bytes},read={read_bytes},added={added_bytes}")
 }
 
 /// Returns the filter for one snapshot of a backup.
@@ -161,5 +162,19 @@ pub(super) fn verify(restic: &Restic<'_>, reads_data: bool) -> Outcome<()> {
                 one.id
             ),
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tags_of_a_manifest_keep_the_uuid() {
+        for uuid in ["5d2c0a3e-0000-4000-8000-000000000001", ""] {
+            let backup = ListedBackup { uuid: uuid.to_owned(), time_s: 7, ..ListedBackup::default() };
+            let tags = tags(MANIFEST_TAG, &backup).split(',').map(str::to_owned).collect();
+            assert_eq!(Snapshot { id: String::new(), tags }.listed(), backup);
+        }
     }
 }

@@ -9,6 +9,7 @@ use hafen_operations::hypervisor::{
     BackupError, BackupErrorKind, BackupItem, BackupOrder, ListedBackup, Manifest,
 };
 use hafen_system::clock::wall_seconds;
+use hafen_vm_definition::VmDefinition;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{self, DATA_TAG, FORMAT_VERSION, MANIFEST_FILE, MANIFEST_TAG};
@@ -72,9 +73,11 @@ impl<'a> Backup<'a> {
         }
         let id = hex(&hafen_system::disk::random::<8>().map_err(|error| error.to_string())?);
         let (name, owner, time_s) = (order.name.clone(), order.owner.clone(), wall_seconds());
+        let uuid = order.definition.as_deref().and_then(|text| VmDefinition::parse(text).ok()?.uuid);
+        let uuid = uuid.filter(|uuid| !uuid.contains(',')).unwrap_or_default().to_ascii_lowercase();
         Ok(Self {
             order,
-            listed: ListedBackup { id: id.clone(), name, owner, time_s, ..ListedBackup::default() },
+            listed: ListedBackup { id: id.clone(), name, uuid, owner, time_s, ..ListedBackup::default() },
             transfer: Arc::default(),
             folder,
             restic,

@@ -70,18 +70,18 @@ fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) 
 
 /// Restores the VMs whose preview succeeds, and then fails for the others.
 fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
-    let MissingVms { mut vms, notes } = cluster.missing_vms(spec.target.as_deref())?;
+    let MissingVms { mut specs, notes } = cluster.missing_vms(spec)?;
     let mut failures = Vec::new();
-    vms.retain(|vm| {
-        let result = previewed(cluster, &RestoreSpec { vm: vm.clone(), ..spec.clone() }, how.restrict);
-        result.map_err(|error| failures.push(printable(&format!("{vm}: {error}")))).is_ok()
+    specs.retain(|spec| {
+        let result = previewed(cluster, spec, how.restrict);
+        result.map_err(|error| failures.push(printable(&format!("{}: {error}", spec.vm)))).is_ok()
     });
     notes.iter().for_each(|line| outln!("{}", printable(line)));
-    if !how.dry_run && !vms.is_empty() {
+    if !how.dry_run && !specs.is_empty() {
         failures.iter().for_each(|why| outln!("Left out: {why}"));
         confirm_or_decline(how.assume_yes.yes, "Go on?")?;
         let ids: Vec<TaskId> =
-            cluster.submit_restores(&vms, spec, how.restrict)?.iter().map(|task| task.id).collect();
+            cluster.submit_restores(specs, how.restrict)?.iter().map(|task| task.id).collect();
         let followed = follow(cluster, &ids, &how.follow, Until::Ended);
         // Some restores may have succeeded although others have failed.
         let tasks = ids.iter().filter_map(|id| cluster.task(*id).ok());
@@ -106,6 +106,7 @@ fn restore(cluster: &mut Cluster, options: &Restore) -> anyhow::Result<()> {
         bridges: options.map_bridge.clone(),
         starts: options.start,
         is_trusted: options.trust_definition,
+        refuses_copy: false,
     };
     if options.all {
         restore_all(cluster, &spec, how)?;

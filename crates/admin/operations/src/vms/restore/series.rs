@@ -5,14 +5,16 @@
 
 use std::collections::BTreeSet;
 
+use hafen_cib::Cib;
 use hafen_procedures::lifecycle::change::State;
 use serde::{Deserialize, Serialize};
 
 use super::RestoreSpec;
 use crate::backups::{CLUSTER, REQUESTED_MAXIMUM, named_target, series_subject};
+use crate::hypervisor::ListedBackup;
 use crate::problems::names;
 use crate::tasks::{Flow, OnConflict, Procedure, Subject, Task, TaskContext, TaskKind};
-use crate::vms::{VmWork, refuse};
+use crate::vms::{VmWork, all_stored, refuse};
 use crate::{Cluster, Failure};
 
 /// The name of the series. No target can have it.
@@ -21,8 +23,8 @@ const SERIES: &str = "@restore";
 /// The VMs that have a backup in a target, and that the cluster lacks.
 #[derive(Debug, Clone)]
 pub struct MissingVms {
-    /// The newest backups come first, so that a renamed VM gets its identity under its last name.
-    pub vms: Vec<String>,
+    /// The restore of each, from one particular backup.
+    pub specs: Vec<RestoreSpec>,
     /// Sentences about the VMs that are not among them.
     pub notes: Vec<String>,
 }
@@ -70,6 +72,13 @@ impl Procedure for RestoreInSeries {
             Err(failure) if !failure.is_transient() => return refuse(format!("{}: {failure}", spec.vm)),
             other => other?,
         };
+        // Nobody has confirmed this plan. With its priority, the VM could take the place of one that runs.
+        if let Some(effect) = change.preview.consequences.iter().find(|one| one.interrupts) {
+            return refuse(format!(
+                "{} is not restored, because the cluster would then have to do this: {effect}. Restore it alone to confirm that",
+                spec.vm
+            ));
+        }
         change.lines.iter().chain(&change.next_steps).for_each(|line| context.log(line.trim()));
         state.work = Some(Box::new(VmWork::of(change, true)));
         Ok(Flow::Continue)
@@ -87,46 +96,118 @@ impl Procedure for RestoreInSeries {
     }
 }
 
+/// Chooses one backup of each VM that the cluster lacks, from a list with the newest first. A VM is known by its UUID, because the
+/// backups of a renamed one have several names. As for a single restore, the backups with this cluster's `mark` are preferred.
+///
+/// Also returns the backups of the missing VMs whose names belong to others.
+fn choose(cib: &Cib, mark: &str, mut all: Vec<ListedBackup>) -> (Vec<ListedBackup>, Vec<ListedBackup>) {
+    let mut uuids: BTreeSet<String> =
+        all_stored(cib).filter_map(|(_, vm)| Some(vm.uuid?.to_ascii_lowercase())).collect();
+    all.sort_by_key(|one| one.owner != mark);
+    all.retain(|one| one.name != CLUSTER && (one.uuid.is_empty() || uuids.insert(one.uuid.clone())));
+    let mut taken = BTreeSet::new();
+    let (chosen, mut displaced): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|one| cib.resource(&one.name).is_none() && taken.insert(one.name.clone()));
+    // Without a UUID, the same name means the same VM.
+    displaced.retain(|one| !one.uuid.is_empty());
+    (chosen, displaced)
+}
+
 impl Cluster {
-    /// Lists the VMs to restore from a target, without those that a task is restoring.
-    pub fn missing_vms(&mut self, target: Option<&str>) -> Result<MissingVms, Failure> {
-        let (tasks, cib, mut seen) = (self.tasks()?, self.cib(false)?, BTreeSet::new());
-        let is_begun = |vm: &String| {
-            let subject = Subject::Resource(vm.clone());
+    /// Lists the VMs to restore with the target and options of `spec`, without those that a task is restoring.
+    pub fn missing_vms(&mut self, spec: &RestoreSpec) -> Result<MissingVms, Failure> {
+        let (tasks, cib) = (self.tasks()?, self.cib(false)?);
+        let is_begun = |backup: &ListedBackup| {
+            let subject = Subject::Resource(backup.name.clone());
             tasks.iter().any(|task| {
                 task.kind == TaskKind::RestoreVm && !task.state.is_ended() && task.subjects.contains(&subject)
             })
         };
-        let all = self.list_backups(&named_target(&cib, target)?, None)?.into_iter().map(|one| one.name);
-        let (begun, mut vms): (Vec<String>, Vec<String>) = all
-            .filter(|name| name != CLUSTER && cib.resource(name).is_none() && seen.insert(name.clone()))
-            .partition(is_begun);
+        let target = named_target(&cib, spec.target.as_deref())?;
+        let mark = target.mark(&self.running()?.brief_status()?.cluster);
+        let (chosen, displaced) = choose(&cib, &mark, self.list_backups(&target, None)?);
+        let (begun, mut missing): (Vec<_>, Vec<_>) = chosen.into_iter().partition(is_begun);
         let mut notes = Vec::new();
         if !begun.is_empty() {
+            let begun: Vec<&String> = begun.iter().map(|one| &one.name).collect();
             notes.push(format!("Being restored already: {}.", names(&begun)));
-        } else if vms.is_empty() {
+        } else if missing.is_empty() && displaced.is_empty() {
             notes.push("The target has no backup of a VM that the cluster lacks.".to_owned());
         }
+        if !displaced.is_empty() {
+            let all: Vec<String> =
+                displaced.iter().map(|one| format!("{} (backup {})", one.name, one.id)).collect();
+            notes.push(format!("Left out, because other VMs have their names: {}.", names(&all)));
+        }
         let room = REQUESTED_MAXIMUM.saturating_sub(begun.len());
-        if vms.len() > room {
+        if missing.len() > room {
             notes.push(format!(
                 "Warning: at most {REQUESTED_MAXIMUM} restores can wait. Repeat this later for the other {}.",
-                vms.len() - room
+                missing.len() - room
             ));
-            vms.truncate(room);
+            missing.truncate(room);
         }
-        Ok(MissingVms { vms, notes })
+        let of = |one: ListedBackup| RestoreSpec {
+            vm: one.name,
+            backup: Some(one.id),
+            refuses_copy: true,
+            ..spec.clone()
+        };
+        Ok(MissingVms { specs: missing.into_iter().map(of).collect(), notes })
     }
 
-    /// Submits a restore of each of these VMs with the options of `spec`.
-    pub fn submit_restores(
-        &mut self,
-        vms: &[String],
-        spec: &RestoreSpec,
-        restrict: bool,
-    ) -> Result<Vec<Task>, Failure> {
-        let of =
-            |vm: &String| RestoreInSeries { spec: RestoreSpec { vm: vm.clone(), ..spec.clone() }, restrict };
-        vms.iter().map(|vm| self.submit(&of(vm), OnConflict::Queue)).collect()
+    /// Submits the restores of [`Self::missing_vms`].
+    pub fn submit_restores(&mut self, specs: Vec<RestoreSpec>, restrict: bool) -> Result<Vec<Task>, Failure> {
+        specs
+            .into_iter()
+            .map(|spec| self.submit(&RestoreInSeries { spec, restrict }, OnConflict::Queue))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_vm_config::DEFINITION;
+    use hafen_vm_definition::VmDefinition;
+
+    use super::*;
+    use crate::rewriting::replace;
+
+    /// Returns the ids that are chosen and displaced in a cluster with the VM `db`, whose UUID consists of `d`. A backup is written
+    /// as `NAME/DIGIT/OWNER`, which is also its id.
+    fn chosen(backups: &str) -> [String; 2] {
+        let xml = format!(
+            "<domain type='kvm'><name>db</name><uuid>{}</uuid><memory>65536</memory><devices/></domain>",
+            "D".repeat(32)
+        );
+        let (db, mut cib) = (VmDefinition::parse(&xml).expect("valid").packed(), Cib::new());
+        replace(
+            &mut cib,
+            &[],
+            &format!("primitive db ocf:hafen:libvirt params name=db meta {DEFINITION}={db}"),
+        )
+        .expect("valid");
+        let listed = |id: &str| {
+            let parts: Vec<&str> = id.split('/').collect();
+            let (name, uuid, owner) = (parts[0].to_owned(), parts[1].repeat(32), parts[2].to_owned());
+            ListedBackup { id: id.to_owned(), name, uuid, owner, ..ListedBackup::default() }
+        };
+        let (chosen, displaced) = choose(&cib, "own", backups.split(' ').map(listed).collect());
+        [chosen, displaced].map(|all| Vec::from_iter(all.into_iter().map(|one| one.id)).join(" "))
+    }
+
+    #[test]
+    fn each_missing_vm_is_restored_once_whatever_its_names() {
+        for (case, backups, wanted) in [
+            ("renamed and lost", "@cluster//old shop/a/old web/a/old", ["shop/a/old", ""]),
+            ("renamed and present", "db/d/own sql/d/own", ["", ""]),
+            ("no backup since the rename", "sql/d/own", ["", ""]),
+            ("a name that was passed on", "shop/a/own web/a/own web/b/own", ["shop/a/own web/b/own", ""]),
+            ("taken names", "web/a/own web/b/own db/c/own", ["web/a/own", "web/b/own db/c/own"]),
+            ("a shared target", "web/a/other web/a/own", ["web/a/own", ""]),
+            ("no UUIDs", "xen//own xen//old pv//old db//old", ["xen//own pv//old", ""]),
+        ] {
+            assert_eq!(chosen(backups), wanted, "{case}");
+        }
     }
 }

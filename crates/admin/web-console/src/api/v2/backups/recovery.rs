@@ -8,7 +8,7 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use axum::response::Response;
 use hafen_cib::Cib;
-use hafen_operations::{Cluster, ConfigurationPart, Failure, RestoreSpec, names};
+use hafen_operations::{Cluster, ConfigurationPart, Failure, MissingVms, RestoreSpec, names};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -69,18 +69,22 @@ impl RestoreAll {
     }
 }
 
+fn names_of(specs: &[RestoreSpec]) -> String {
+    names(&Vec::from_iter(specs.iter().map(|spec| &spec.vm)))
+}
+
 /// Checks the restores one by one. Fails if none of them would succeed.
 fn preview_all(
     cluster: &mut Cluster,
-    vms: &[String],
-    spec: &RestoreSpec,
+    specs: &[RestoreSpec],
     restrict: bool,
 ) -> Result<Vec<String>, ApiError> {
     let (began, mut checked) = (Instant::now(), 0);
     let (mut steps, mut failures) = (Vec::new(), Vec::new());
-    for vm in vms.iter().take_while(|_| began.elapsed() < PREVIEW_DURATION) {
+    for spec in specs.iter().take_while(|_| began.elapsed() < PREVIEW_DURATION) {
         checked += 1;
-        match cluster.prepare_restore(&RestoreSpec { vm: vm.clone(), ..spec.clone() }, restrict) {
+        let vm = &spec.vm;
+        match cluster.prepare_restore(spec, restrict) {
             Ok(change) => {
                 steps.extend(change.lines.iter().map(|line| line.trim().to_owned()));
                 steps.extend(effects(&change.preview));
@@ -89,13 +93,13 @@ fn preview_all(
             Err(failure) => failures.push(format!("{vm}: {failure}")),
         }
     }
-    if let Some(first) = failures.first().filter(|_| failures.len() == vms.len()) {
+    if let Some(first) = failures.first().filter(|_| failures.len() == specs.len()) {
         return Err(invalid(format!("no VM can be restored. {first}")));
     }
     let mut lines: Vec<String> =
         failures.iter().map(|why| format!("Warning: this fails for {why}")).collect();
-    let rest = &vms[checked..];
-    lines.extend((!rest.is_empty()).then(|| format!("Checked only at their turn: {}.", names(rest))));
+    let rest = &specs[checked..];
+    lines.extend((!rest.is_empty()).then(|| format!("Checked only at their turn: {}.", names_of(rest))));
     lines.extend(steps);
     Ok(lines)
 }
@@ -116,18 +120,17 @@ pub(crate) async fn restore_all(
     let begun = console.work(&user, move |cluster| {
         let _slot = slot;
         target_of(&administered(cluster)?, &name)?;
-        let (spec, missing) = (body.spec(&name)?, cluster.missing_vms(Some(&name))?);
-        let (vms, mut lines) = (missing.vms, missing.notes);
-        if vms.is_empty() {
+        let MissingVms { specs, notes: mut lines } = cluster.missing_vms(&body.spec(&name)?)?;
+        if specs.is_empty() {
             return Ok((lines, Vec::new()));
         }
-        lines.insert(0, format!("Restore {} from {name}, one after the other.", names(&vms)));
+        lines.insert(0, format!("Restore {} from {name}, one after the other.", names_of(&specs)));
         if dry_run {
-            lines.extend(preview_all(cluster, &vms, &spec, restrict)?);
+            lines.extend(preview_all(cluster, &specs, restrict)?);
             return Ok((lines, Vec::new()));
         }
         who.note(format_args!("begins: {}", lines.join(" ")));
-        Ok((lines, cluster.submit_restores(&vms, &spec, restrict)?))
+        Ok((lines, cluster.submit_restores(specs, restrict)?))
     });
     await_all(&console, &user, begun.await?, dry_run, deadline).await
 }

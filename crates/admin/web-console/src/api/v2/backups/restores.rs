@@ -102,6 +102,7 @@ impl Restore {
             bridges: self.bridges.clone().into_iter().flatten().collect(),
             starts: self.start == Some(true),
             is_trusted: self.trust_definition == Some(true),
+            refuses_copy: false,
         })
     }
 }
