@@ -122,8 +122,13 @@ impl NewerDefinitions {
             }
         }
         for vm in self.vms() {
-            let current = now.0.get(&vm).and_then(|packed| VmDefinition::unpack(packed).ok());
-            if current.is_none_or(|current| self.refusal(&vm, &current).is_none()) {
+            let [last, current] = [before, now].map(|all| VmDefinition::unpack(all.0.get(&vm)?).ok());
+            // An edit can return to the newer disks in a generation that is still lower.
+            let has_returned = |current: &VmDefinition| {
+                last.is_some_and(|last| is_newer(current, &last) && files(&last) != files(current))
+                    && self.get(&vm).is_some_and(|kept| files(&kept) == files(current))
+            };
+            if current.is_none_or(|current| self.refusal(&vm, &current).is_none() || has_returned(&current)) {
                 fs::remove_file(self.path(&vm))?;
             }
         }
@@ -202,6 +207,18 @@ mod tests {
         assert_eq!((stored.chain.generation, stored.disks[0].source.as_str()), (6, "/two"));
         kept.note_configuration(&packed(&oldest), &PackedDefinitions::of(&restored)).expect("noted");
         assert!(kept.vms().is_empty());
+    }
+
+    #[test]
+    fn a_start_is_no_longer_held_once_an_edit_returns_to_the_newer_disks() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let kept = NewerDefinitions::in_run_dir(folder.path());
+        let steps = [web("a", 6, "/two"), web("a", 3, "/one"), web("a", 4, "/one"), web("a", 5, "/two")];
+        let held = [1, 2, 3].map(|at| {
+            kept.note_configuration(&packed(&steps[at - 1]), &packed(&steps[at])).expect("noted");
+            kept.refusal("web", &steps[at]).is_some()
+        });
+        assert_eq!(held, [true, true, false]);
     }
 
     #[test]
