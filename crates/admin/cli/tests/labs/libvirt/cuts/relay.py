@@ -1,7 +1,7 @@
 """Runs on a host of a lab, in front of the sockets of libvirtd and of Hafen's daemon, and holds tasks at their steps.
 
 It prints the name of each point that a task reaches, and holds the task until it reads a line. The line `kill` also kills
-the caller. After the end of its input it holds nothing.
+the caller, and `kill and hold` then holds the task's next step for one more line. After the end of its input it holds nothing.
 The real sockets have the suffix `.real` meanwhile, and the test renames them back.
 """
 
@@ -43,8 +43,10 @@ def hold(name, client):
         os.write(1, f"{name} {counts[name]}\n".encode())
     except BrokenPipeError:
         return
-    if sys.stdin.readline() == "kill\n":
+    if (line := sys.stdin.readline()).startswith("kill"):
         os.kill(pid_of(client), signal.SIGKILL)
+        if line == "kill and hold\n":
+            sys.stdin.readline()
         raise ConnectionAbortedError
 
 

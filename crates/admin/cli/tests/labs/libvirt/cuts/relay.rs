@@ -43,6 +43,11 @@ impl Relay {
         self.releases.write_all(b"kill\n").expect("the relay runs");
     }
 
+    /// Like [`Self::kill_caller`], but the task then takes no step while the daemon's socket is relayed.
+    pub(super) fn kill_caller_and_hold(&mut self) {
+        self.releases.write_all(b"kill and hold\n").expect("the relay runs");
+    }
+
     /// Puts the real sockets back. A task that is held stays so until the relay is dropped.
     pub(super) fn remove(fixture: &Fixture, host: &str) {
         fixture.run(
