@@ -4373,6 +4373,8 @@ export interface components {
             bridges?: {
                 [key: string]: string;
             } | null;
+            /** @description Whose VMs to restore, as `hafen backup list` names it. Default: `this` if it has backups, or else the only other one. */
+            cluster?: string | null;
             folder?: string | null;
             pool?: string | null;
             pools?: {

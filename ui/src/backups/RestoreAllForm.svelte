@@ -25,6 +25,12 @@
 <Form title="Restore missing VMs" verb="Restore…" errors={restoreAllErrors(form)} {submit} cancel={close}>
   {#snippet children(errors)}
     <p class="soft">The VMs keep their addresses, so they must not run in another cluster.</p>
+    <Input
+      label="Cluster"
+      hint="optional"
+      about="Whose VMs to restore from a shared target. The preview names the other clusters."
+      bind:value={form.cluster}
+    />
     <Waiting on={choices} what="the pools" />
     {#if choices.value}
       <Select label="Storage" among={{ '': 'As in the backup', ...poolList(choices.value) }} bind:value={form.pool} />

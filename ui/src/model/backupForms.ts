@@ -179,6 +179,7 @@ export function scheduleOptions(form: ScheduleForm): Schemas['BackupScheduleOpti
 }
 
 export const restoreAllForm = () => ({
+  cluster: '',
   /** Empty for the pools that the disks had. */
   pool: '',
   pools: '',
@@ -209,6 +210,7 @@ export function restoreAllErrors({ pools, bridges }: RestoreAllForm): Errors {
 
 export function restoreAllOptions(form: RestoreAllForm): Schemas['RestoreAll'] {
   return {
+    cluster: given(form.cluster),
     pool: given(form.pool),
     pools: mapping(form.pools),
     bridges: mapping(form.bridges),

@@ -171,6 +171,7 @@ test('an untouched form of a schedule changes nothing', () => {
 test('a restore of all VMs starts and trusts nothing by default, and takes only whole pairs', () => {
   const form = restoreAllForm();
   expect(restoreAllErrors(form)).toEqual({});
+  expect(['', 'old-1'].map((cluster) => restoreAllOptions({ ...form, cluster }).cluster)).toEqual([null, 'old-1']);
   expect(restoreAllOptions(form)).toMatchObject({ pool: null, start: false, trust_definition: false });
   const { pools, bridges } = restoreAllOptions({ ...form, pools: ' san = nas, /srv/vms/=nas,', bridges: 'br0=lan' });
   expect([pools, bridges]).toEqual([{ san: 'nas', '/srv/vms': 'nas' }, { br0: 'lan' }]);

@@ -42,6 +42,9 @@ pub(crate) fn utc(time_s: u64) -> String {
     time.unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
+/// Stands for this cluster where a listing or an option names the cluster that has made a backup.
+pub const THIS_CLUSTER: &str = "this";
+
 fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
     Err(Failure::Machine(why.into()))
 }

@@ -73,6 +73,9 @@ pub(crate) struct Restore {
     /// Restore each VM of the target that the cluster lacks
     #[arg(long, conflicts_with_all = ["vm", "backup", "name", "in_place"])]
     pub(crate) all: bool,
+    /// With --all, whose VMs to restore, as in the column CLUSTER of `hafen backup list` (default: this if it has backups, or else the only other one)
+    #[arg(long, value_name = "NAME", requires = "all", conflicts_with = "vm")]
+    pub(crate) cluster: Option<String>,
     #[command(flatten)]
     pub(crate) source: BackupChoice,
     /// The name of the new VM. With --in-place, the name that the VM has now

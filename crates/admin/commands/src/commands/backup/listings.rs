@@ -156,7 +156,7 @@ pub(super) fn backups(
             Consistency::Frozen => "frozen",
             Consistency::Crash => "not frozen",
         };
-        let owner = if one.owner == mark { "this".to_owned() } else { one.owner };
+        let owner = if one.owner == mark { backups::THIS_CLUSTER.to_owned() } else { one.owner };
         [
             one.id,
             one.name,

@@ -69,8 +69,9 @@ fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) 
 }
 
 /// Restores the VMs whose preview succeeds, and then fails for the others.
-fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
-    let MissingVms { mut specs, notes } = cluster.missing_vms(spec)?;
+fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, options: &Restore) -> anyhow::Result<()> {
+    let how = &options.how;
+    let MissingVms { mut specs, notes } = cluster.missing_vms(spec, options.cluster.as_deref())?;
     let mut failures = Vec::new();
     specs.retain(|spec| {
         let result = previewed(cluster, spec, how.restrict);
@@ -109,7 +110,7 @@ fn restore(cluster: &mut Cluster, options: &Restore) -> anyhow::Result<()> {
         refuses_copy: false,
     };
     if options.all {
-        restore_all(cluster, &spec, how)?;
+        restore_all(cluster, &spec, options)?;
     } else {
         restore_one(cluster, &spec, how)?;
     }

@@ -10,7 +10,7 @@ use hafen_procedures::lifecycle::change::State;
 use serde::{Deserialize, Serialize};
 
 use super::RestoreSpec;
-use crate::backups::{CLUSTER, REQUESTED_MAXIMUM, named_target, series_subject};
+use crate::backups::{CLUSTER, REQUESTED_MAXIMUM, THIS_CLUSTER, named_target, series_subject};
 use crate::hypervisor::ListedBackup;
 use crate::problems::names;
 use crate::tasks::{Flow, OnConflict, Procedure, Subject, Task, TaskContext, TaskKind};
@@ -96,14 +96,51 @@ impl Procedure for RestoreInSeries {
     }
 }
 
+/// Keeps only the backups of one cluster, because another one on a shared target may still run its VMs. `wanted` is a name from
+/// `hafen backup list`. The default is this cluster, whose backups have `mark`, or else the only other one. Returns notes about that.
+fn keep_one_cluster(
+    all: &mut Vec<ListedBackup>,
+    mark: &str,
+    wanted: Option<&str>,
+) -> Result<Vec<String>, Failure> {
+    let foreign = all.iter().filter(|one| one.name != CLUSTER && one.owner != mark);
+    let mut others = Vec::from_iter(foreign.map(|one| one.owner.clone()).collect::<BTreeSet<_>>());
+    let has_own = all.iter().any(|one| one.owner == mark);
+    let owner = match (wanted, others.as_slice()) {
+        (Some(name), _) if name == THIS_CLUSTER || name == mark => mark.to_owned(),
+        (Some(name), _) if others.iter().any(|other| other == name) => name.to_owned(),
+        (Some(name), _) => {
+            others.insert(0, THIS_CLUSTER.to_owned());
+            return refuse(format!(
+                "the target has no VM of the cluster {name}. Choose one of: {}",
+                names(&others)
+            ));
+        }
+        (None, _) if has_own || others.is_empty() => mark.to_owned(),
+        (None, [only]) => only.clone(),
+        (None, _) => {
+            return refuse(format!(
+                "the target has the VMs of several clusters: {}. Name one with `--cluster`, or under Cluster in the console",
+                names(&others)
+            ));
+        }
+    };
+    all.retain(|one| one.owner == owner);
+    others.retain(|other| *other != owner);
+    let source = (owner != mark)
+        .then(|| format!("The backups are those of the cluster {owner}. Its VMs must no longer run there."));
+    let rest = (!others.is_empty())
+        .then(|| format!("Other clusters in the target, which are left out: {}.", names(&others)));
+    Ok(source.into_iter().chain(rest).collect())
+}
+
 /// Chooses one backup of each VM that the cluster lacks, from a list with the newest first. A VM is known by its UUID, because the
-/// backups of a renamed one have several names. As for a single restore, the backups with this cluster's `mark` are preferred.
+/// backups of a renamed one have several names.
 ///
 /// Also returns the backups of the missing VMs whose names belong to others.
-fn choose(cib: &Cib, mark: &str, mut all: Vec<ListedBackup>) -> (Vec<ListedBackup>, Vec<ListedBackup>) {
+fn choose(cib: &Cib, mut all: Vec<ListedBackup>) -> (Vec<ListedBackup>, Vec<ListedBackup>) {
     let mut uuids: BTreeSet<String> =
         all_stored(cib).filter_map(|(_, vm)| Some(vm.uuid?.to_ascii_lowercase())).collect();
-    all.sort_by_key(|one| one.owner != mark);
     all.retain(|one| one.name != CLUSTER && (one.uuid.is_empty() || uuids.insert(one.uuid.clone())));
     let mut taken = BTreeSet::new();
     let (chosen, mut displaced): (Vec<_>, Vec<_>) =
@@ -114,8 +151,8 @@ fn choose(cib: &Cib, mark: &str, mut all: Vec<ListedBackup>) -> (Vec<ListedBacku
 }
 
 impl Cluster {
-    /// Lists the VMs to restore with the target and options of `spec`, without those that a task is restoring.
-    pub fn missing_vms(&mut self, spec: &RestoreSpec) -> Result<MissingVms, Failure> {
+    /// Lists the VMs of one cluster to restore with the target and options of `spec`, without those that a task is restoring.
+    pub fn missing_vms(&mut self, spec: &RestoreSpec, cluster: Option<&str>) -> Result<MissingVms, Failure> {
         let (tasks, cib) = (self.tasks()?, self.cib(false)?);
         let is_begun = |backup: &ListedBackup| {
             let subject = Subject::Resource(backup.name.clone());
@@ -125,9 +162,10 @@ impl Cluster {
         };
         let target = named_target(&cib, spec.target.as_deref())?;
         let mark = target.mark(&self.running()?.brief_status()?.cluster);
-        let (chosen, displaced) = choose(&cib, &mark, self.list_backups(&target, None)?);
+        let mut all = self.list_backups(&target, None)?;
+        let mut notes = keep_one_cluster(&mut all, &mark, cluster)?;
+        let (chosen, displaced) = choose(&cib, all);
         let (begun, mut missing): (Vec<_>, Vec<_>) = chosen.into_iter().partition(is_begun);
-        let mut notes = Vec::new();
         if !begun.is_empty() {
             let begun: Vec<&String> = begun.iter().map(|one| &one.name).collect();
             notes.push(format!("Being restored already: {}.", names(&begun)));
@@ -173,8 +211,36 @@ mod tests {
     use super::*;
     use crate::rewriting::replace;
 
-    /// Returns the ids that are chosen and displaced in a cluster with the VM `db`, whose UUID consists of `d`. A backup is written
-    /// as `NAME/DIGIT/OWNER`, which is also its id.
+    /// A backup is written as `NAME/DIGIT/OWNER`, which is also its id. Its UUID consists of the digit.
+    fn listed(id: &str) -> ListedBackup {
+        let parts: Vec<&str> = id.split('/').collect();
+        let (name, uuid, owner) = (parts[0].to_owned(), parts[1].repeat(32), parts[2].to_owned());
+        ListedBackup { id: id.to_owned(), name, uuid, owner, ..ListedBackup::default() }
+    }
+
+    #[test]
+    fn only_the_vms_of_one_cluster_are_restored() {
+        let kept = |backups: &str, wanted: Option<&str>| {
+            let mut all: Vec<ListedBackup> = backups.split(' ').map(listed).collect();
+            let notes = keep_one_cluster(&mut all, "own", wanted).map_err(|error| error.to_string());
+            notes.map(|notes| (Vec::from_iter(all.into_iter().map(|one| one.id)).join(" "), notes.len()))
+        };
+        for (backups, wanted, ids, notes) in [
+            ("shop/b/live web/a/own", None, "web/a/own", 1),
+            ("shop/b/live @cluster//own", None, "@cluster//own", 1),
+            ("web/a/old @cluster//empty", None, "web/a/old", 1),
+            ("shop/b/live web/a/old db/c/own", Some("old"), "web/a/old", 2),
+            ("shop/b/live", Some("this"), "", 1),
+        ] {
+            assert_eq!(kept(backups, wanted), Ok((ids.to_owned(), notes)), "{backups}");
+        }
+        for wanted in [None, Some("typo")] {
+            let error = kept("shop/b/live web/a/old", wanted).expect_err("refused");
+            assert!(error.contains("live, old"), "{error}");
+        }
+    }
+
+    /// Returns the ids that are chosen and displaced in a cluster with the VM `db`, whose UUID consists of `d`.
     fn chosen(backups: &str) -> [String; 2] {
         let xml = format!(
             "<domain type='kvm'><name>db</name><uuid>{}</uuid><memory>65536</memory><devices/></domain>",
@@ -187,12 +253,7 @@ mod tests {
             &format!("primitive db ocf:hafen:libvirt params name=db meta {DEFINITION}={db}"),
         )
         .expect("valid");
-        let listed = |id: &str| {
-            let parts: Vec<&str> = id.split('/').collect();
-            let (name, uuid, owner) = (parts[0].to_owned(), parts[1].repeat(32), parts[2].to_owned());
-            ListedBackup { id: id.to_owned(), name, uuid, owner, ..ListedBackup::default() }
-        };
-        let (chosen, displaced) = choose(&cib, "own", backups.split(' ').map(listed).collect());
+        let (chosen, displaced) = choose(&cib, backups.split(' ').map(listed).collect());
         [chosen, displaced].map(|all| Vec::from_iter(all.into_iter().map(|one| one.id)).join(" "))
     }
 
@@ -204,7 +265,6 @@ mod tests {
             ("no backup since the rename", "sql/d/own", ["", ""]),
             ("a name that was passed on", "shop/a/own web/a/own web/b/own", ["shop/a/own web/b/own", ""]),
             ("taken names", "web/a/own web/b/own db/c/own", ["web/a/own", "web/b/own db/c/own"]),
-            ("a shared target", "web/a/other web/a/own", ["web/a/own", ""]),
             ("no UUIDs", "xen//own xen//old pv//old db//old", ["xen//own pv//old", ""]),
         ] {
             assert_eq!(chosen(backups), wanted, "{case}");

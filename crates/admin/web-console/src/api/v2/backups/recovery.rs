@@ -28,6 +28,8 @@ const PREVIEW_DURATION: Duration = Duration::from_secs(15);
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RestoreAll {
+    /// Whose VMs to restore, as `hafen backup list` names it. Default: `this` if it has backups, or else the only other one.
+    cluster: Option<String>,
     pool: Option<String>,
     folder: Option<String>,
     thin: Option<bool>,
@@ -62,7 +64,7 @@ pub(crate) struct SavedConfiguration {
 
 impl RestoreAll {
     fn spec(self, target: &str) -> Result<RestoreSpec, Failure> {
-        let Self { pool, folder, thin, pools, bridges, start, trust_definition } = self;
+        let Self { pool, folder, thin, pools, bridges, start, trust_definition, cluster: _ } = self;
         let target = Some(target.to_owned());
         Restore { target, pool, folder, thin, pools, bridges, start, trust_definition, ..Restore::default() }
             .spec()
@@ -120,7 +122,9 @@ pub(crate) async fn restore_all(
     let begun = console.work(&user, move |cluster| {
         let _slot = slot;
         target_of(&administered(cluster)?, &name)?;
-        let MissingVms { specs, notes: mut lines } = cluster.missing_vms(&body.spec(&name)?)?;
+        let source = body.cluster.clone();
+        let MissingVms { specs, notes: mut lines } =
+            cluster.missing_vms(&body.spec(&name)?, source.as_deref())?;
         if specs.is_empty() {
             return Ok((lines, Vec::new()));
         }
