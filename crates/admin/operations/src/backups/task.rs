@@ -284,8 +284,11 @@ fn step(
                 .then(|| definition_of(&cib, name))
                 .transpose()?
                 .map(|vm| (vm, should_run));
-            let work =
-                Work { repository: target.repository(), order: order(&cib, target.mark(&cluster)), vm, job };
+            let mut order = order(&cib, target.mark(&cluster));
+            if let BackupJob::Create(order) = &mut order {
+                order.ignores_agent = run.ignores_agent();
+            }
+            let work = Work { repository: target.repository(), order, vm, job };
             return work.advance(run, context);
         }
     };
@@ -331,6 +334,7 @@ impl BackUp {
             owner,
             definition: vm.and_then(|vm| definition_of(cib, vm).ok()).map(|definition| definition.text),
             is_running: false,
+            ignores_agent: false,
             files: [file].into(),
             is_full: self.is_full,
             limit_bytes_per_second: self.limit_bytes_per_second,

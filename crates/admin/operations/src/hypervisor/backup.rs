@@ -170,6 +170,9 @@ pub struct BackupOrder {
     pub definition: Option<String>,
     /// Whether the VM runs on this host. Otherwise it must be stopped on all hosts, and stay so.
     pub is_running: bool,
+    /// Whether the job goes on when the guest's agent connects or disconnects.
+    #[serde(default)]
+    pub ignores_agent: bool,
     pub files: BTreeMap<String, String>,
     /// Whether to read unchanged blocks too.
     pub is_full: bool,

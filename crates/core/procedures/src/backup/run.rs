@@ -10,6 +10,8 @@ use crate::stopwatch::Stopwatch;
 
 /// Limit of the attempts that may be interrupted.
 pub(super) const INTERRUPTIONS_MAXIMUM: u32 = 8;
+/// After this many interruptions, a change of the guest's agent ends no further attempt.
+const AGENT_INTERRUPTIONS_MAXIMUM: u32 = 2;
 /// Timeout for a VM to come to rest on a host.
 const PLACEMENT_TIMEOUT_MS: u64 = 30 * 60_000;
 /// Timeout for a member host to answer.
@@ -105,6 +107,12 @@ impl Run {
     #[must_use]
     pub fn is_locked_out(&self) -> bool {
         !self.locked.is_stopped()
+    }
+
+    /// Whether the attempt must go on when the guest's agent connects or disconnects. Some agents do that all the time.
+    #[must_use]
+    pub fn ignores_agent(&self) -> bool {
+        self.interruptions >= AGENT_INTERRUPTIONS_MAXIMUM
     }
 
     /// Runs one step. `call` sends a request to the attempt's host.

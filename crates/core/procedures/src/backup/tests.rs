@@ -196,3 +196,18 @@ fn a_long_overdue_prune_holds_new_backups_back() {
     assert_eq!(startable(due.clone(), vec![candidate(JobKind::Vm, "a", 0)], &|_| 4), []);
     assert_eq!(startable(due, Vec::new(), &|_| 4), [Job::new(JobKind::Prune, "", "nas")]);
 }
+
+#[test]
+fn an_agent_that_keeps_reconnecting_ends_only_two_attempts() {
+    let facts =
+        Facts { now_ms: 0, placement: Some(Placement { host: "host1".to_owned(), is_running: true }) };
+    let mut run = Run::default();
+    // A locked repository does not count.
+    let ignores = [Reply::Locked, Reply::Locked, Reply::Interrupted, Reply::Interrupted].map(|reply| {
+        for _ in 0..2 {
+            run.step(&facts, |_, _| Ok::<_, ()>(reply.clone())).expect("a step");
+        }
+        run.ignores_agent()
+    });
+    assert_eq!((ignores, run.end()), ([false, false, false, true], None));
+}

@@ -18,7 +18,7 @@ use hafen_hypervisor::backup::{DomainStatus, Record};
 use hafen_hypervisor::device_lock;
 use hafen_hypervisor::libvirt::QEMU_URI;
 use hafen_hypervisor::libvirt::client::{Client, Domain, XML_MIGRATABLE};
-use hafen_hypervisor::libvirt::freeze::{Quiesced, while_frozen};
+use hafen_hypervisor::libvirt::freeze::{FROZEN_MAXIMUM, Quiesced, while_frozen};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::recorded::{self, RecordedDomain};
 use hafen_hypervisor::libvirt::wire::CallError;
@@ -34,8 +34,9 @@ use super::{Outcome, SCRATCH_DIR, interrupted, scratch_folder, supervisor, unsup
 use crate::deadline;
 
 const LOCK_WAIT: Duration = Duration::from_secs(3);
-/// The guest is frozen meanwhile.
-const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// libvirt compiles the VM's AppArmor profile once for each disk's scratch file. The guest is frozen meanwhile, so this ends before
+/// the guard thaws it, with a margin for the freeze and the thaw.
+const BEGIN_TIMEOUT: Duration = FROZEN_MAXIMUM.saturating_sub(Duration::from_secs(15));
 /// Limit of the attempts to read a firmware state that is being saved.
 const STATE_ATTEMPTS: u32 = 5;
 /// The time after QEMU's start in which a guest's agent is expected to connect.
@@ -267,7 +268,7 @@ pub(super) fn back_up(
     let parent = backup.parent().map(str::to_owned);
     let usable = qemu.renew_bitmaps(&nodes, &backup.listed.id, parent.as_deref()).map_err(failed)?;
     if !disks.is_empty() {
-        if let Some(port) = status.agent_port.clone() {
+        if let Some(port) = status.agent_port.clone().filter(|_| !backup.order.ignores_agent) {
             end_when_agent_changes(record.clone(), &qemu.domain, port).map_err(failed)?;
         }
         create_scratch_folder(&scratch_folder(record), &status.folder)?;

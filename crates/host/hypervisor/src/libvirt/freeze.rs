@@ -27,7 +27,7 @@ const THAW_SECONDS: u32 = 10;
 /// The time that libvirt may need on top of those, to synchronize with the agent.
 const SYNC_TIME: Duration = Duration::from_secs(10);
 /// The guard thaws after this time, even if the caller lives.
-const FROZEN_MAXIMUM: Duration = Duration::from_secs(60);
+pub const FROZEN_MAXIMUM: Duration = Duration::from_secs(60);
 /// How long the guard tries, as while libvirtd is down.
 const GUARD_TIMEOUT: Duration = Duration::from_secs(3600);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
