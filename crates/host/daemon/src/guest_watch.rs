@@ -6,6 +6,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use hafen_check::warnings::PAUSED_VMS;
 use hafen_cib::values::parse_boolean;
 use hafen_health::StorageState;
 use hafen_health::guest::{
@@ -117,6 +118,8 @@ fn restricted(settings: &Monitoring) -> Monitoring {
 
 impl GuestWatch {
     pub(crate) fn start(config: &DaemonConfig) -> Self {
+        // Without VMs, no helper would remove an earlier daemon's warnings. The helper repeats those that still apply.
+        let _ = std::fs::remove_file(config.run_dir.join(PAUSED_VMS));
         let ((rounds, queue), latest) = (sync_channel(0), Latest::default());
         let (socket, host, shared) = (config.socket(), config.host.clone(), Arc::clone(&latest));
         let (failures, failed) = mpsc::channel(REPORTED_MAXIMUM);
@@ -227,6 +230,16 @@ mod tests {
     fn report(verdict: Verdict, since_seconds: u64) -> GuestReport {
         let trouble = GuestTrouble { fault: GuestFault::Panic, since_seconds, verdict, screenshot: false };
         GuestReport { troubles: [("web".to_owned(), trouble)].into(), ..GuestReport::default() }
+    }
+
+    #[test]
+    fn a_new_daemon_drops_the_warnings_about_paused_vms() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let file = folder.path().join(PAUSED_VMS);
+        std::fs::write(&file, "web is paused").expect("written");
+        let config = serde_json::json!({ "cluster": "one", "bus": { "engine": "corosync" }, "run_dir": folder.path() });
+        drop(GuestWatch::start(&serde_json::from_value(config).expect("valid")));
+        assert!(!file.exists());
     }
 
     #[test]
