@@ -15,7 +15,7 @@ pub(crate) struct ChainWatch {
     socket: PathBuf,
     kept: NewerDefinitions,
     /// The digest of the last configuration, and its definitions.
-    last: (String, PackedDefinitions),
+    last: (String, PackedDefinitions<'static>),
     /// The VMs whose newer definitions are to be stored again.
     restorable: BTreeSet<String>,
     restore: Task<()>,
@@ -24,10 +24,12 @@ pub(crate) struct ChainWatch {
 impl ChainWatch {
     /// `node` must still have the configuration from this host's disk.
     pub(crate) fn new(config: &DaemonConfig, node: &Node) -> Self {
+        let mut definitions = PackedDefinitions::default();
+        definitions.update(&PackedDefinitions::of(node.replica().cib()));
         Self {
             socket: config.socket(),
             kept: NewerDefinitions::in_run_dir(&config.run_dir),
-            last: (String::new(), PackedDefinitions::of(node.replica().cib())),
+            last: (String::new(), definitions),
             restorable: BTreeSet::new(),
             restore: Task::idle(),
         }
@@ -43,7 +45,8 @@ impl ChainWatch {
         if let Err(error) = self.kept.note_configuration(&self.last.1, &now) {
             tracing::error!("cannot keep the newer definition of a VM: {error}");
         }
-        self.last = (replica.digest().to_owned(), now);
+        replica.digest().clone_into(&mut self.last.0);
+        self.last.1.update(&now);
     }
 
     pub(crate) fn changed(&mut self, change: &ConfigurationChanged) {

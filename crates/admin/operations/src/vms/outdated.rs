@@ -4,6 +4,7 @@
 //! older one. The next start would then lose writes. So each host keeps the newer definition that it has seen, and starts no VM
 //! from an older one.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -20,19 +21,37 @@ const SUFFIX: &str = ".definition";
 
 /// The packed definitions of a configuration, by resource.
 #[derive(Debug, Default)]
-pub struct PackedDefinitions(BTreeMap<String, String>);
+pub struct PackedDefinitions<'a>(BTreeMap<Cow<'a, str>, Cow<'a, str>>);
 
-impl PackedDefinitions {
+impl<'a> PackedDefinitions<'a> {
+    /// Borrows the definitions.
     #[must_use]
-    pub fn of(cib: &Cib) -> Self {
-        let all =
-            cib.primitives().filter_map(|vm| Some((vm.id().to_owned(), vm.meta(DEFINITION)?.to_owned())));
+    pub fn of(cib: &'a Cib) -> Self {
+        let all = cib
+            .primitives()
+            .filter_map(|vm| Some((Cow::Borrowed(vm.id()), Cow::Borrowed(vm.meta(DEFINITION)?))));
         Self(all.collect())
     }
 
+    /// Makes these definitions equal to `now`, and copies only those that differ.
+    pub fn update(&mut self, now: &PackedDefinitions<'_>) {
+        self.0.retain(|id, packed| now.get(id) == Some(&**packed));
+        for (id, packed) in &now.0 {
+            if self.get(id).is_none() {
+                self.0.insert(Cow::Owned(id.to_string()), Cow::Owned(packed.to_string()));
+            }
+        }
+    }
+
+    fn get(&self, id: &str) -> Option<&str> {
+        self.0.get(id).map(|packed| &**packed)
+    }
+
     fn differing(&self, other: &Self) -> Vec<(String, VmDefinition)> {
-        let changed = self.0.iter().filter(|(id, packed)| other.0.get(*id) != Some(*packed));
-        changed.filter_map(|(id, packed)| Some((id.clone(), VmDefinition::unpack(packed).ok()?))).collect()
+        let changed = self.0.iter().filter(|(id, packed)| other.get(id) != Some(&***packed));
+        changed
+            .filter_map(|(id, packed)| Some((id.to_string(), VmDefinition::unpack(packed).ok()?)))
+            .collect()
     }
 
     /// Returns the VMs that have an earlier generation in `after`, each with its newer and its older definition.
@@ -98,8 +117,8 @@ impl NewerDefinitions {
     /// Keeps the definitions that one change has set back. Returns the VMs for [`Cluster::restore_newer_definition`].
     pub fn note_change(
         &self,
-        before: &PackedDefinitions,
-        after: &PackedDefinitions,
+        before: &PackedDefinitions<'_>,
+        after: &PackedDefinitions<'_>,
     ) -> io::Result<Vec<String>> {
         let mut restorable = Vec::new();
         for (vm, newer, older) in before.set_back_in(after) {
@@ -114,7 +133,11 @@ impl NewerDefinitions {
     ///
     /// The VM may have run on the older disks since, so only a person can choose. While the older definition has a job, the newer one
     /// is a step that this host has applied and the cluster has not stored. The task repeats it.
-    pub fn note_configuration(&self, before: &PackedDefinitions, now: &PackedDefinitions) -> io::Result<()> {
+    pub fn note_configuration(
+        &self,
+        before: &PackedDefinitions<'_>,
+        now: &PackedDefinitions<'_>,
+    ) -> io::Result<()> {
         let files = |vm: &VmDefinition| Vec::from_iter(vm.disks.iter().map(|disk| disk.source.clone()));
         for (vm, newer, older) in before.set_back_in(now) {
             if older.chain.job.is_none() && files(&newer) != files(&older) {
@@ -122,7 +145,7 @@ impl NewerDefinitions {
             }
         }
         for vm in self.vms() {
-            let [last, current] = [before, now].map(|all| VmDefinition::unpack(all.0.get(&vm)?).ok());
+            let [last, current] = [before, now].map(|all| VmDefinition::unpack(all.get(&vm)?).ok());
             // An edit can return to the newer disks in a generation that is still lower.
             let has_returned = |current: &VmDefinition| {
                 last.is_some_and(|last| is_newer(current, &last) && files(&last) != files(current))
@@ -184,8 +207,22 @@ mod tests {
         cib
     }
 
-    fn packed(vm: &VmDefinition) -> PackedDefinitions {
-        PackedDefinitions::of(&cib(vm))
+    fn packed(vm: &VmDefinition) -> PackedDefinitions<'static> {
+        let mut owned = PackedDefinitions::default();
+        owned.update(&PackedDefinitions::of(&cib(vm)));
+        owned
+    }
+
+    #[test]
+    fn an_update_copies_only_the_definitions_that_differ() {
+        let (old, new) = (cib(&web("a", 3, "/one")), web("a", 6, "/two"));
+        let mut last = PackedDefinitions::of(&old);
+        last.update(&PackedDefinitions::of(&old));
+        assert!(matches!(last.0.get("web"), Some(Cow::Borrowed(_))));
+        last.update(&packed(&new));
+        assert_eq!(last.get("web"), Some(new.packed().as_str()));
+        last.update(&PackedDefinitions::default());
+        assert!(last.0.is_empty());
     }
 
     #[test]
