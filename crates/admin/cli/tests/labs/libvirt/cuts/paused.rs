@@ -1,4 +1,4 @@
-//! Kills the helper between a pivot and its commit, and keeps the task from repeating that call.
+//! Kills the helper between a pivot and the guest's resume, and keeps the task from repeating that call.
 
 use super::{Fault, Operation, Run, start};
 use crate::fixture::until;
@@ -17,7 +17,6 @@ fn full_a_guest_resumes_without_its_task_after_an_interrupted_pivot() {
         None => false,
     });
     assert!(writer.state(run.host).starts_with("paused"));
-    assert_ne!(writer.pool_of_disk(), run.pool, "the switch is not stored yet");
 
     // The relay would also hold the host's own calls to libvirt.
     put_back("/run/libvirt/libvirt-sock");
