@@ -113,9 +113,9 @@ fn scratch_folder(record: &Record) -> PathBuf {
 /// Removes the folders of jobs from before the host's last boot.
 fn remove_stale_folders() {
     let parents = [Path::new(CACHE_DIR).join(JOBS), SCRATCH_DIR.into()];
-    // They are listed before the records, since a job has its record first.
+    // They are listed first, since a job has its order before its folders. A record alone may come from a call after the boot.
     let folders = Vec::from_iter(parents.iter().flat_map(fs::read_dir).flatten().flatten());
-    let records = Vec::from_iter(Record::all());
+    let records = Vec::from_iter(Record::all().filter(|record| record.has(ORDER)));
     for folder in folders {
         let name = folder.file_name();
         if name != "lost+found" && !records.iter().any(|record| record.0.ends_with(&name)) {
