@@ -42,6 +42,18 @@ const STATE_ATTEMPTS: u32 = 5;
 /// The time after QEMU's start in which a guest's agent is expected to connect.
 const AGENT_START_TIME: Duration = Duration::from_secs(120);
 const AGENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const PORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// The longest wait for libvirt to end an earlier backup. Each change of the agent delays that by 30 s.
+const EARLIER_BACKUP_WAIT: Duration = Duration::from_secs(90);
+
+/// Waits for libvirt to end an earlier backup. Otherwise one interruption would use up several of the task's attempts.
+pub(super) fn await_earlier_backup(vm: &VmDefinition) {
+    let end = Deadline::after(EARLIER_BACKUP_WAIT);
+    let has_backup = |status: DomainStatus| status.job.as_deref() == Some("backup");
+    while !end.has_passed() && DomainStatus::read(&vm.name).is_some_and(has_backup) {
+        thread::sleep(AGENT_POLL_INTERVAL);
+    }
+}
 
 /// Waits for the agent of a guest that may still be booting. It holds no lock, so the supervisor can end the worker at any time.
 pub(super) fn await_agent(vm: &VmDefinition) {
@@ -56,19 +68,26 @@ pub(super) fn await_agent(vm: &VmDefinition) {
 
 /// Ends the job when the guest's agent connects or disconnects, as at a reboot. The task then runs it again.
 ///
-/// libvirtd cannot handle that event during a backup, and drops it after 30 s. It would then have no agent until the VM's next
-/// start, so no later backup or snapshot would be frozen.
+/// libvirtd cannot handle that event during a backup, and drops it after 30 s. The end of the job waits behind it, so only later
+/// events are saved. After a dropped disconnect, libvirtd would keep its dead connection to the agent, and no later backup or
+/// snapshot would be frozen. So QEMU closes that connection, and libvirtd opens another when the agent is back.
 fn end_when_agent_changes(record: Record, domain: &Domain, port: String) -> Result<(), CallError> {
     let mut client = Client::open(QEMU_URI, deadline())?;
     client.watch_ports(domain)?;
     let error = interrupted(format!("the guest agent of {} has connected or disconnected", domain.name));
+    let domain = domain.clone();
     thread::spawn(move || {
         // A libvirtd that restarts asks QEMU for the port's state.
-        while let Ok(has_changed) = client.until(deadline()).has_port_changed(&port) {
-            if has_changed {
+        while let Ok(change) = client.until(deadline()).port_change(&port) {
+            if change == Some(false) {
+                let socket = json!({ "instances": [{ "type": "chardev", "id": format!("char{port}") }] });
+                let _ = Client::open(QEMU_URI, deadline())
+                    .and_then(|mut other| other.monitor_command(&domain, "yank", &socket));
+            }
+            if change.is_some() {
                 return record.stop(&error);
             }
-            thread::sleep(AGENT_POLL_INTERVAL);
+            thread::sleep(PORT_POLL_INTERVAL);
         }
         Ok(())
     });

@@ -79,6 +79,7 @@ fn create(
     }
     // The wait comes first, because a new backup records its time.
     if order.is_running {
+        running::await_earlier_backup(&vm);
         running::await_agent(&vm);
     }
     let mut backup = Backup::new(restic, order, folder)?;

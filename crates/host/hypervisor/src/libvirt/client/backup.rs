@@ -24,18 +24,20 @@ impl Client {
         self.0.call_program(QEMU_PROGRAM, REGISTER_FOR_MONITOR_EVENTS, arguments).map(drop)
     }
 
-    /// Whether one of the reports that have arrived is about this port.
-    pub fn has_port_changed(&mut self, port: &str) -> Result<bool, CallError> {
+    /// Whether this port is open, by the last of the reports that have arrived. `None` if none is about it.
+    pub fn port_change(&mut self, port: &str) -> Result<Option<bool>, CallError> {
+        let mut is_open = None;
         while let Some((MONITOR_EVENT, mut body)) = self.0.next_event()? {
             let (_callback, _domain, _event) = (body.number()?, Domain::read(&mut body)?, body.text()?);
             let (_seconds, _microseconds, has_details) = (body.long()?, body.number()?, body.number()? != 0);
             if has_details
-                && serde_json::from_str::<Value>(&body.text()?).is_ok_and(|details| details["id"] == port)
+                && let Ok(details) = serde_json::from_str::<Value>(&body.text()?)
+                && details["id"] == port
             {
-                return Ok(true);
+                is_open = Some(details["open"] == true);
             }
         }
-        Ok(false)
+        Ok(is_open)
     }
 
     /// Runs a command of QEMU's monitor, and returns its result. libvirt has no calls for bitmaps that are only in memory.
