@@ -8,6 +8,7 @@
 //! writes nothing, and the source's keeper is killed before that copy resumes. A keeper that outlives its domain never replaces
 //! what another has saved. Without these rules, an old state could replace a newer one.
 
+mod flash;
 mod keeper;
 mod store;
 mod tpm;
@@ -33,6 +34,7 @@ use serde::{Deserialize, Serialize};
 use crate::libvirt::identity::{DomainIdentity, Uuid};
 use crate::libvirt::qemu;
 
+pub use flash::complete_arrival;
 pub use keeper::run_keeper;
 
 /// The command of `hafen ocf` that runs a keeper. Its argument is the domain's folder.
@@ -274,7 +276,7 @@ pub fn revive(domain: &DomainIdentity) {
     }
 }
 
-/// Lets the keeper save the variables of a domain that has stopped. It tries once, and slow storage has until the deadline.
+/// Lets the keeper save the variables of a domain that has ended here. It tries once, and slow storage has until the deadline.
 pub fn await_last_save(domain: &DomainIdentity, deadline: Deadline) {
     let Some(folder) = Folder::existing(domain) else { return };
     let has_ended = folder.process(KEEPER).is_none_or(|keeper| {

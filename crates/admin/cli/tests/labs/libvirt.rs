@@ -75,6 +75,11 @@ fn a_tpm_is_added_removed_and_taken_over() {
 }
 
 #[test]
+fn full_uefi_variables_that_are_written_during_a_migration_are_kept() {
+    firmware::keeps_what_is_written_during_a_migration();
+}
+
+#[test]
 fn full_a_vm_gets_no_new_tpm_while_another_host_has_its_own() {
     firmware::a_start_needs_the_state_that_another_host_has();
 }

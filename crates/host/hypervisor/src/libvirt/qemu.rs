@@ -129,11 +129,15 @@ pub fn processes(identity: &DomainIdentity) -> io::Result<Vec<PidFd>> {
     Ok(found)
 }
 
+/// Returns the id of the domain's process, as libvirtd has recorded it.
+pub(crate) fn pid(identity: &DomainIdentity) -> Option<u32> {
+    Status::of(identity)?.0.root().attribute("pid")?.parse().ok()
+}
+
 /// Returns the resident memory of the domain's process without huge pages, or 0 if it is unknown.
 pub fn resident_bytes(identity: &DomainIdentity) -> u64 {
     let read = || {
-        let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let status = fs::read_to_string(format!("/proc/{}/status", pid(identity)?)).ok()?;
         let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?;
         kib.parse::<u64>().ok()
     };

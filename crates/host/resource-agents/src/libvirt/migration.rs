@@ -145,7 +145,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     {
         return Err(AgentError::generic("libvirt reports success, but the VM is still here"));
     }
-    after_leaving(vm, Departure::Migrated);
+    after_leaving(vm, Departure::Sent);
     Ok(())
 }
 
@@ -215,6 +215,11 @@ pub(super) fn migrate_from(vm: &VmContext) -> Result<(), AgentError> {
     }
     let (presence, stays_paused) = (status.presence(), status.mark.is_some_and(|mark| mark.was_suspended));
     let (client, domain) = status.domain()?;
+    if presence == Presence::Arrived
+        && let Err(error) = hafen_hypervisor::firmware::complete_arrival(&vm.identity)
+    {
+        eprintln!("WARNING: UEFI variables that were written during the migration may be lost: {error}");
+    }
     match presence {
         Presence::Arrived => despite_refusals(|| {
             reclaim_disks(vm);

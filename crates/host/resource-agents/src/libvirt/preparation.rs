@@ -11,7 +11,7 @@ use hafen_vm_definition::{VmDefinition, keeping_tpm_state};
 use super::vm::VmContext;
 use crate::cluster;
 
-/// How long a VM that is about to run waits for the end of a keeper that has been killed.
+/// How long a VM that is about to run waits for a keeper's last save, and for its end.
 const KEEPER_WAIT: Duration = Duration::from_secs(3);
 
 /// Why a domain is no longer on this host.
@@ -19,6 +19,8 @@ const KEEPER_WAIT: Duration = Duration::from_secs(3);
 pub(super) enum Departure {
     /// It runs nowhere.
     Stopped,
+    /// A migration has succeeded, and the other host's copy is paused until this operation has ended.
+    Sent,
     /// A migration has ended, and the other host's copy may run. Nothing may be written to the VM's storage from here.
     Migrated,
 }
@@ -86,6 +88,10 @@ pub(super) fn after_leaving(vm: &VmContext, how: Departure) {
         Departure::Stopped => {
             firmware::await_last_save(&vm.identity, half());
             remove_firmware(vm, half());
+        }
+        Departure::Sent => {
+            firmware::await_last_save(&vm.identity, half().at_most(KEEPER_WAIT));
+            remove_firmware(vm, vm.deadline.at_most(KEEPER_WAIT));
         }
         Departure::Migrated => remove_firmware(vm, vm.deadline.at_most(KEEPER_WAIT)),
     }

@@ -131,6 +131,7 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
     assert!(vm.last_stored() <= held + 1, "{held}");
     vm.run(&format!("mv {shared}/away {shared}/win-tpm.img"));
     vm.counts_on();
+    vm.run("hafen crm resource cleanup win");
 
     // The VM runs on without its keeper, and its next start has all that was acknowledged.
     vm.0.signal(host, &["firmware-keeper"], Signal::KILL);
@@ -165,6 +166,21 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
 }
 
 /// Gives a stopped VM without a TPM one of libvirt's, as an imported VM has. Returns the file for its state, which all hosts share.
+/// With so short a pause, QEMU goes on for a while after it has sent the flash, and the guest writes to that meanwhile.
+pub(crate) fn keeps_what_is_written_during_a_migration() -> Option<()> {
+    let vm = Windows::started()?;
+    vm.run("hafen crm resource param win set migration_downtime 30");
+    for _ in 0..3 {
+        vm.run(&format!("hafen vm migrate win {} --once --wait", vm.hosts("win")[1]));
+        vm.counts_on();
+    }
+    vm.run("hafen vm stop win --wait");
+    let count = vm.last_stored();
+    vm.run("hafen vm start win --wait");
+    vm.finds(2, count);
+    Some(())
+}
+
 fn give_emulated_tpm(fixture: &Fixture, vm: &str) -> String {
     let (top, shared) = ("/var/lib/libvirt/swtpm", fixture.shared());
     for host in fixture.hosts() {
