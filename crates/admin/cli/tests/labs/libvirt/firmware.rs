@@ -166,14 +166,19 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
 }
 
 /// Gives a stopped VM without a TPM one of libvirt's, as an imported VM has. Returns the file for its state, which all hosts share.
-/// With so short a pause, QEMU goes on for a while after it has sent the flash, and the guest writes to that meanwhile.
 pub(crate) fn keeps_what_is_written_during_a_migration() -> Option<()> {
     let vm = Windows::started()?;
-    vm.run("hafen crm resource param win set migration_downtime 30");
-    for _ in 0..3 {
-        vm.run(&format!("hafen vm migrate win {} --once --wait", vm.hosts("win")[1]));
-        vm.counts_on();
-    }
+    let [source, target] = vm.hosts("win");
+    // With these limits the migration cannot end. QEMU has sent the flash when its second round begins.
+    let set = "hafen crm resource param win set";
+    vm.run(&format!("{set} migration_downtime 1 && {set} migration_speed 10"));
+    vm.run(&format!("hafen vm migrate win {target} --once --detach"));
+    let later_round = "LC_ALL=C virsh domjobinfo win | awk '/^Iteration/ && $2 > 1' | grep . && virsh migrate-setspeed win 1";
+    until("the flash is sent", || vm.0.try_run(source, later_round).ends_with("exit 0"));
+    (0..4).for_each(|_| vm.counts_on());
+    vm.0.run(source, "virsh migrate-setspeed win 1000 && virsh migrate-setmaxdowntime win 5000");
+    until("the VM has arrived", || vm.0.try_run(target, "LC_ALL=C virsh domstate win").contains("running"));
+    vm.counts_on();
     vm.run("hafen vm stop win --wait");
     let count = vm.last_stored();
     vm.run("hafen vm start win --wait");
