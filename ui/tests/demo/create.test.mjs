@@ -161,6 +161,8 @@ test('a change that a running VM cannot take is marked', async () => {
   await apply('Apply');
   await card('Network cards').getByText('Changed at the next start').waitFor();
   await button(page, 'Restart…').waitFor();
+  // The top bar would cover a part of the disks' buttons.
+  await page.evaluate(() => scrollTo(0, 0));
   await isUsable(page);
   // Its disk has no system that could shut down.
   hafen('vm', 'stop', 'blog', '--force');
