@@ -22,7 +22,9 @@ for name in lib bin sbin; do ln -s "usr/$name" "$work/root/$name"; done
 mirror=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' | awk -v name="$codename" '$2 == name { print $1; exit }')
 printf '%s\n' "$codename" "$release" | uniq | sed "s|.*|deb ${mirror:-http://deb.debian.org/debian} & main|" >"$work/sources.list"
 # apt must not count on an installed QEMU: an older libvirt cannot migrate with a newer one.
-awk -v RS= -v ORS='\n\n' '!/^Package: (qemu|libvirt|python3-libvirt|virtnbdbackup|ovmf)/' /var/lib/dpkg/status >"$work/status"
+# Other installed packages may depend on the hidden ones, as virt-manager does, and apt refuses to work with unmet dependencies.
+hidden='(qemu|libvirt|python3-libvirt|ovmf)'
+awk -v RS= -v ORS='\n\n' "!/^Package: $hidden/" /var/lib/dpkg/status | grep -Ev "^(Pre-)?Depends:.* $hidden" >"$work/status"
 get() {
     apt-get -qq -o "Dir::State::status=$work/status" -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work" \
         -o "Dir::Etc::sourcelist=$work/sources.list" -o Dir::Etc::sourceparts=- -o APT::Sandbox::User=root "$@"
