@@ -107,10 +107,9 @@ pub fn record_result(
         forget_if_empty(status, &order.resource);
         return HistoryEffect { changed: was_pending, ..HistoryEffect::default() };
     }
-    let known = latest_of(history, order).map(|known| (known.rc, known.op_status, known.call_id));
+    let known = latest_of(history, order);
     let is_awaited = was_pending || order.interval_ms > 0 && known.is_some();
-    let is_repetition = order.interval_ms > 0
-        && known.is_some_and(|(rc, op_status, _)| (rc, op_status) == (result.rc, result.op_status));
+    let is_repetition = order.interval_ms > 0 && known.is_some_and(|known| failures::repeats(known, result));
     if !is_recorded(&order.task) || !is_awaited || is_repetition {
         return HistoryEffect { changed: was_pending, ..HistoryEffect::default() };
     }
@@ -119,7 +118,7 @@ pub fn record_result(
         status.arriving.remove(&order.resource);
     }
     // A recurring operation keeps its call ID for all its results.
-    let call_id = known.map_or(call_id, |(_, _, known)| known);
+    let call_id = known.map_or(call_id, |known| known.call_id);
     let mut record = record_of(result, uname, call_id);
     // Results with the same call ID are sorted by time, and the clock may have been set back.
     let earlier =

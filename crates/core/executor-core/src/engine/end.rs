@@ -1,5 +1,5 @@
 //! Handles the end of an agent's run. A result is recorded in the journal before it is sent, so that a crash of the daemon or
-//! executor does not lose it. A recurring operation reports only its first result and changes.
+//! executor does not lose it. A recurring operation reports only its first result and changes, a new reason to be degraded among them.
 
 use hafen_operation_name::OperationName;
 
@@ -8,6 +8,17 @@ use crate::{AgentClass, OcfExitCode, OpStatus};
 use super::{Engine, Now, Output, Queued};
 use crate::state::{AnyResult, JournalRecord};
 use crate::wire::{AgentResult, End, ExecutorEvent, FenceAgentResult, FenceOperation, Operation};
+
+/// The least time between two reports that differ only in their reason. An agent may put a counter into that text.
+const NEW_REASON_SECONDS: u64 = 30;
+
+/// Whether the result of a recurring operation is to be reported, given the last one that was.
+fn is_change(last: &End, end: &End) -> bool {
+    let has_new_reason = matches!(end.rc, OcfExitCode::DEGRADED | OcfExitCode::DEGRADED_PROMOTED)
+        && end.exit_reason != last.exit_reason
+        && end.started_at_seconds.abs_diff(last.started_at_seconds) >= NEW_REASON_SECONDS;
+    has_new_reason || (last.rc, last.op_status) != (end.rc, end.op_status)
+}
 
 impl Engine {
     pub(super) fn ended(&mut self, now: Now, number: u64, end: End) {
@@ -81,7 +92,7 @@ impl Engine {
     ) {
         let last = self.state.history.get(&operation.key()).and_then(|history| history.last.as_ref());
         let last = last.filter(|last| last.call_id == call_id);
-        let changed = last.is_none_or(|last| (last.end.rc, last.end.op_status) != (end.rc, end.op_status));
+        let changed = last.is_none_or(|last| is_change(&last.end, &end));
         let key = (operation.task.clone(), operation.interval_ms);
         let resource = self.resources.get_mut(&operation.resource);
         if let Some(recurring) = resource.and_then(|resource| resource.recurring.get_mut(&key)) {

@@ -1,5 +1,6 @@
 //! Tests of the engine alone, with simulated time and agents.
 
+mod degraded;
 mod monitor_now;
 
 use super::*;

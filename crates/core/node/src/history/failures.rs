@@ -1,7 +1,7 @@
 //! Maintains the `fail-count-*` and `last-failure-*` attributes.
 
 use hafen_operation_name::OperationName;
-use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ResourceHistory};
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 
@@ -10,6 +10,12 @@ const INFINITY: u64 = 1_000_000;
 
 fn is_degraded(op_status: i32, rc: i32) -> bool {
     op_status == STATUS_DONE && matches!(rc, RC_DEGRADED | RC_DEGRADED_PROMOTED)
+}
+
+/// Whether a result of a recurring operation says nothing new. A new reason to be degraded is news, and counts as no failure.
+pub(super) fn repeats(known: &OperationRecord, result: &OperationResult) -> bool {
+    let has_new_reason = is_degraded(result.op_status, result.rc) && known.exit_reason != result.exit_reason;
+    (known.rc, known.op_status) == (result.rc, result.op_status) && !has_new_reason
 }
 
 /// Drops a monitor's "degraded" result once the same monitor has succeeded. That result describes a state that has ended.

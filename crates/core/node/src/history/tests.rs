@@ -84,6 +84,21 @@ fn digests_are_those_of_pacemaker() {
 }
 
 #[test]
+fn a_degraded_monitor_shows_its_latest_reason_and_counts_no_failure() {
+    let mut status = running();
+    let mut monitor = |reason: &str, ended_s| {
+        let result = OperationResult {
+            exit_reason: reason.into(),
+            ..result(&order("monitor", 10_000, 3, 0), RC_DEGRADED, 0, ended_s)
+        };
+        record_result(&mut status, &result, "host1", true).changed
+    };
+    assert_eq!([monitor("full", 120), monitor("full", 130), monitor("gone", 160)], [true, false, true]);
+    assert_eq!(status.resources["vm"].operations["vm_last_failure_0"].exit_reason, "gone");
+    assert!(status.attributes.is_empty());
+}
+
+#[test]
 fn a_life_without_failures() {
     let mut status = HostStatus::default();
     assert!(run(&mut status, &order("monitor", 0, 1, 7), 7, 0, 100).changed);

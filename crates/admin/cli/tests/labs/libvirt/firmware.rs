@@ -131,7 +131,6 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
     assert!(vm.last_stored() <= held + 1, "{held}");
     vm.run(&format!("mv {shared}/away {shared}/win-tpm.img"));
     vm.counts_on();
-    vm.run("hafen crm resource cleanup win");
 
     // The VM runs on without its keeper, and its next start has all that was acknowledged.
     vm.0.signal(host, &["firmware-keeper"], Signal::KILL);
