@@ -28,6 +28,8 @@ use crate::libvirt::wire::CallError;
 const RECORDS_DIR: &str = "/run/hafen-backup";
 /// The longest wait for a backup to end.
 const END_WAIT: Duration = Duration::from_secs(10);
+/// The longest wait for libvirt to end an aborted backup job. Each change of the guest's agent delays that by 30 s.
+pub const JOB_END_WAIT: Duration = Duration::from_secs(90);
 /// Makes `hafen hypervisor` the supervisor of the job with this token.
 pub const SUPERVISOR_VARIABLE: &str = "HAFEN_BACKUP_SUPERVISOR";
 /// Holds the job's order with its secrets, until the job has ended and left nothing behind.
@@ -206,10 +208,31 @@ pub fn replace_lost_supervisors() {
     }
 }
 
+/// Whether libvirt has a backup job on a domain, of any program.
+pub fn has_job(domain: &str) -> bool {
+    DomainStatus::read(domain).is_some_and(|status| status.job.as_deref() == Some("backup"))
+}
+
+/// Aborts Hafen's backup job on a domain, and returns whether libvirt had one. The job can outlast the abort.
+pub fn abort_own_job(domain: &str, deadline: Deadline) -> bool {
+    let mut had_job = false;
+    for (subject, record) in jobs_of(|subject| subject.domain == domain) {
+        if record.has_libvirt_job(&subject) {
+            had_job = true;
+            let _ = record.abort_libvirt_job(&subject, deadline);
+        }
+    }
+    had_job
+}
+
+fn jobs_of(is_meant: impl Fn(&Subject) -> bool) -> Vec<(Subject, Record)> {
+    let jobs = Record::all().filter_map(|record| Some((record.load::<Subject>(SUBJECT)?, record)));
+    jobs.filter(|(subject, _)| is_meant(subject)).collect()
+}
+
 fn interrupt_all(is_meant: impl Fn(&Subject) -> bool, deadline: Deadline) {
     let deadline = deadline.at_most(END_WAIT);
-    let jobs = Record::all().filter_map(|record| Some((record.load::<Subject>(SUBJECT)?, record)));
-    let jobs: Vec<_> = jobs.filter(|(subject, _)| is_meant(subject)).collect();
+    let jobs = jobs_of(is_meant);
     for (subject, record) in &jobs {
         let why = format!("the backup gave way to another operation on {} or its storage", subject.resource);
         let _ = record.stop(&BackupError::new(BackupErrorKind::Interrupted, why));

@@ -43,14 +43,11 @@ const STATE_ATTEMPTS: u32 = 5;
 const AGENT_START_TIME: Duration = Duration::from_secs(120);
 const AGENT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const PORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The longest wait for libvirt to end an earlier backup. Each change of the agent delays that by 30 s.
-const EARLIER_BACKUP_WAIT: Duration = Duration::from_secs(90);
 
 /// Waits for libvirt to end an earlier backup. Otherwise one interruption would use up several of the task's attempts.
 pub(super) fn await_earlier_backup(vm: &VmDefinition) {
-    let end = Deadline::after(EARLIER_BACKUP_WAIT);
-    let has_backup = |status: DomainStatus| status.job.as_deref() == Some("backup");
-    while !end.has_passed() && DomainStatus::read(&vm.name).is_some_and(has_backup) {
+    let end = Deadline::after(hafen_hypervisor::backup::JOB_END_WAIT);
+    while !end.has_passed() && hafen_hypervisor::backup::has_job(&vm.name) {
         thread::sleep(AGENT_POLL_INTERVAL);
     }
 }

@@ -8,14 +8,13 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_health::guest::GuestFault;
-use hafen_hypervisor::firmware;
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::identity::{Definition, DomainIdentity};
 use hafen_hypervisor::libvirt::state::{DomainState, Presence};
 use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu, xen};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::power::shutdown;
-use hafen_hypervisor::verdicts;
+use hafen_hypervisor::{backup, firmware, verdicts};
 use hafen_sys::Deadline;
 use hafen_vm_definition::VmDefinition;
 
@@ -143,12 +142,20 @@ pub(super) fn stop(vm: &mut VmContext) -> Result<(), AgentError> {
 
 /// Presses the power button until the guest has shut down. Returns whether it did so in time.
 fn shut_down(vm: &VmContext, status: &mut VmStatus, shutdown_deadline: Deadline) -> bool {
+    // While libvirtd holds an aborted backup job, it also reports QEMU's end late. So watch the process too.
+    let is_held = backup::has_job(&vm.identity.name);
+    let watched = if is_held { qemu::processes(&vm.identity).unwrap_or_default() } else { Vec::new() };
+    let has_exited = || {
+        !watched.is_empty()
+            && watched.iter().all(|process| process.wait(Some(Duration::ZERO)).unwrap_or(false))
+    };
     while !shutdown_deadline.has_passed() {
         let round = shutdown_deadline.at_most(BUTTON_INTERVAL);
         if let Ok((client, domain)) = status.domain() {
             // libvirt refuses the call while the guest is shutting down.
             let _ = client.until(shutdown_deadline).shut_down(domain);
             let ended = round.poll(|| match client.until(vm.soon()).state(domain) {
+                Ok(_) if has_exited() => Some(Ok(())),
                 Ok(state) => {
                     state.is_none_or(|state| DomainState::of(state) == DomainState::Off).then_some(Ok(()))
                 }

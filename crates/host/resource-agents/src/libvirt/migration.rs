@@ -9,6 +9,7 @@ use std::net::{IpAddr, TcpStream};
 use std::thread;
 use std::time::Duration;
 
+use hafen_hypervisor::backup;
 use hafen_hypervisor::libvirt::client::{self, Client, Domain, Route, XML_LIVE};
 use hafen_hypervisor::libvirt::disks::OwnedFiles;
 use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
@@ -16,6 +17,7 @@ use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 use hafen_protocol::handover::{RecoveryStep, VmCopyState};
+use hafen_sys::Deadline;
 use hafen_system::Paths;
 use hafen_system::corosync_conf::CorosyncConf;
 use hafen_system::network::resolve;
@@ -107,7 +109,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
         address_of(target).as_deref().unwrap_or(target),
         cluster::migration_address(target),
     );
-    let mut status = vm.probe()?;
+    let mut status = probe_after_backup(vm)?;
     let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
     let is_suspended = status.state == DomainState::Suspended;
     let (client, domain) = status.domain()?;
@@ -149,6 +151,37 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     Ok(())
 }
 
+/// Returns the VM's state once Hafen's backup job on it has ended. libvirt would refuse the migration until then.
+fn probe_after_backup(vm: &VmContext) -> Result<VmStatus, AgentError> {
+    // This restarts a libvirtd that hangs, which could not end the job.
+    let status = vm.probe()?;
+    let name = &vm.identity.name;
+    if status.state == DomainState::Off
+        || status.libvirt.is_err()
+        || !outlast_backup(vm.deadline, || backup::abort_own_job(name, vm.soon()))
+    {
+        return Ok(status);
+    }
+    // The supervisor's last abort must not hit the migration.
+    backup::interrupt(name, vm.soon());
+    vm.probe()
+}
+
+/// Waits while libvirt holds an aborted backup job, as after a reboot of the guest. Leaves at least half of the time until
+/// `deadline` for the transfer. Returns whether there was such a job.
+fn outlast_backup(deadline: Deadline, mut is_held: impl FnMut() -> bool) -> bool {
+    let end = deadline.at_most(backup::JOB_END_WAIT.min(deadline.left() / 2));
+    let mut was_held = false;
+    while is_held() {
+        was_held = true;
+        if end.has_passed() {
+            break;
+        }
+        thread::sleep(ABORT_INTERVAL.min(end.left()));
+    }
+    was_held
+}
+
 /// Cancels the jobs and removes the snapshot records that make libvirt refuse a migration. A drain would otherwise stop the VM,
 /// which ends them too. Waiting for a job would hold up the host's other VMs.
 fn cancel_hindrances(
@@ -164,6 +197,10 @@ fn cancel_hindrances(
         // libvirt refuses this if the job has just ended.
         let _ = client.abort_job(domain);
         vm.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
+        // Hafen's own backup has had its wait already.
+        if !backup::abort_own_job(&domain.name, vm.soon()) {
+            outlast_backup(vm.deadline, || backup::has_job(&domain.name));
+        }
     }
     for disk in disks {
         // The domain's XML does not show all kinds of block jobs. libvirt refuses this for a disk that has none.
@@ -307,6 +344,22 @@ fn on_target(vm: &VmContext, step: RecoveryStep) -> Result<VmCopyState, AgentErr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_migration_waits_until_the_backup_job_has_ended() {
+        let deadline = Deadline::after(Duration::from_secs(3600));
+        assert!(!outlast_backup(deadline, || false));
+        let mut answers = [true, true, false].into_iter();
+        assert!(outlast_backup(deadline, || answers.next().expect("no check after the end")));
+        assert_eq!(answers.next(), None);
+    }
+
+    #[test]
+    fn the_wait_for_a_backup_job_ends_with_the_timeout() {
+        let mut answers = [true].into_iter();
+        let is_held = || answers.next().expect("no check after the timeout");
+        assert!(outlast_backup(Deadline::after(Duration::ZERO), is_held));
+    }
 
     #[test]
     fn only_a_refused_resume_is_repeated() {

@@ -236,12 +236,20 @@ fn full_the_monitor_ends_a_backup_without_a_supervisor_and_a_daemon() {
 fn full_a_guest_that_reboots_during_a_backup_keeps_its_agent() {
     let Some(writer) = Writer::start("--disk 20M").inspect(Writer::add_fixed_data) else { return };
     writer.add_target();
-    let (host, since_ms) = (writer.host(), wall_ms());
-    writer.begin_endless_backup(host);
-    let cut_off = writer.frozen_at();
-    writer.await_writes();
-    writer.run(host, "virsh reset vm1");
-    writer.backs_up_again(host, since_ms, cut_off);
+    for migrates in [false, true] {
+        let (host, other, boots, since_ms) = (writer.host(), writer.other(), writer.boots(), wall_ms());
+        writer.begin_endless_backup(host);
+        let cut_off = writer.frozen_at();
+        writer.await_writes();
+        writer.run(host, "virsh reset vm1");
+        if migrates {
+            // libvirt now holds the backup job, although it is aborted.
+            writer.hafen(&format!("vm migrate vm1 {other} --once --wait && hafen crm_resource --wait"));
+            assert_eq!((writer.host(), writer.status("host1").failures), (other, Vec::new()));
+        }
+        writer.backs_up_again(if migrates { other } else { host }, since_ms, cut_off);
+        assert_eq!(writer.boots(), boots + 1, "only the reset has restarted the guest");
+    }
 }
 
 #[test]
