@@ -93,6 +93,8 @@ pub enum PauseReason {
     User,
     /// By the hypervisor, after a write has failed. Usually the storage is full.
     IoError,
+    /// By Hafen, until the cluster has stored the switch of a disk to another file.
+    DiskSwitch,
     /// For another reason, or one that the hypervisor does not report.
     #[serde(other)]
     Other,
@@ -104,6 +106,7 @@ impl PauseReason {
         match self {
             Self::User => "by a user",
             Self::IoError => "because its storage is full or has failed",
+            Self::DiskSwitch => "for the switch of a disk",
             Self::Other => "by its hypervisor or a user",
         }
     }

@@ -71,6 +71,13 @@ pub(super) fn paused(status: &StatusReport, vm: &ResourceReport) -> Option<Probl
             Condition::Wrong,
             "Free some space or enlarge the pool. The VM then continues by itself".to_owned(),
         ),
+        PauseReason::DiskSwitch => (
+            Urgency::Risk,
+            Condition::Warn,
+            format!(
+                "It resumes by itself once the cluster has stored the switch. If this lasts, check the quorum and the daemon with `hafen status` on {host}"
+            ),
+        ),
         _ => (Urgency::Risk, Condition::Warn, format!("Resume it with `hafen vm resume {id}`")),
     };
     let problem =

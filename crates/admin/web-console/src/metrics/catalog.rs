@@ -64,7 +64,7 @@ catalog! {
         RESOURCE_INFO = "hafen_resource_info" ["resource", "state"] "The state of a resource, as its label.";
         VM_SHOULD_RUN = "hafen_vm_should_run" ["vm"] "Whether a VM is configured to run.";
         VM_RUNNING = "hafen_vm_running" ["vm"] "Whether a VM is known to run. It does while it migrates, but not while it is paused.";
-        VM_PAUSED = "hafen_vm_paused" ["vm", "reason"] "Present while a VM is paused. The reason is user, io-error or other.";
+        VM_PAUSED = "hafen_vm_paused" ["vm", "reason"] "Present while a VM is paused. The reason is user, io-error, disk-switch or other.";
         VM_HOST = "hafen_vm_host_info" ["vm", "host"] "The host of a VM, as its label. Missing while the VM is off, or its state is unknown.";
     }
     "Storage, bridges and guests" {

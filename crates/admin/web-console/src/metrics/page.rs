@@ -120,6 +120,7 @@ impl Page {
             let reason = match vm.paused? {
                 PauseReason::User => "user",
                 PauseReason::IoError => "io-error",
+                PauseReason::DiskSwitch => "disk-switch",
                 PauseReason::Other => "other",
             };
             Some(([*id, reason], 1.0))

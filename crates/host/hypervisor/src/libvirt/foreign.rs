@@ -32,7 +32,7 @@ pub fn domains() -> Result<Vec<(DomainId, ProcessIdentity)>, String> {
 /// a snapshot or a shutdown.
 pub fn pause_of(name: &str) -> Option<PauseReason> {
     match qemu::pause_reason(name)?.as_str() {
-        "user" => qemu::is_paused_by_user(name).then_some(PauseReason::User),
+        "user" => qemu::suspension(name),
         "ioerror" => Some(PauseReason::IoError),
         "migration" | "starting up" | "shutdown" | "snapshot" => None,
         _ => Some(PauseReason::Other),

@@ -5,10 +5,12 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use hafen_cib::Document;
+use hafen_cib::{Document, Element};
 use hafen_sys::{Deadline, PidFd, Signal};
+use hafen_vm_config::PauseReason;
 
 use super::client::NAMESPACE;
+use super::client::blocks::PIVOT_NAMESPACE;
 use super::identity::{DomainIdentity, Uuid};
 use super::state::{DomainState, MigrationMark};
 use crate::qmp::Qmp;
@@ -40,14 +42,20 @@ impl Status {
         DomainIdentity::of(self.0.root().child("domain")?).ok()?.uuid
     }
 
-    fn is_paused_by_user(&self) -> bool {
-        DomainState::recorded(self.0.root()) == DomainState::Suspended
-            && self.mark().is_none_or(|mark| !mark.has_arrived || mark.was_suspended || mark.is_foreign)
+    fn suspension(&self) -> Option<PauseReason> {
+        let is_suspended = DomainState::recorded(self.0.root()) == DomainState::Suspended
+            && self.mark().is_none_or(|mark| !mark.has_arrived || mark.was_suspended || mark.is_foreign);
+        let is_pivoting = self.metadata(PIVOT_NAMESPACE).is_some();
+        is_suspended.then_some(if is_pivoting { PauseReason::DiskSwitch } else { PauseReason::User })
     }
 
     fn mark(&self) -> Option<MigrationMark> {
+        self.metadata(NAMESPACE).map(MigrationMark::of)
+    }
+
+    fn metadata(&self, namespace: &str) -> Option<Element<'_>> {
         let mut elements = self.0.root().child("domain")?.child("metadata")?.children();
-        elements.find(|element| element.attribute("xmlns:hafen") == Some(NAMESPACE)).map(MigrationMark::of)
+        elements.find(|element| element.attribute("xmlns:hafen") == Some(namespace))
     }
 }
 
@@ -69,10 +77,10 @@ pub(crate) fn pause_reason(name: &str) -> Option<String> {
     Some(head.split_once("<domstatus state='paused' reason='")?.1.split_once('\'')?.0.to_owned())
 }
 
-/// Whether a user has paused the domain. libvirt records the same reason for a copy that has arrived and waits to be resumed.
-pub(crate) fn is_paused_by_user(name: &str) -> bool {
-    Status::of(&DomainIdentity { name: name.to_owned(), uuid: None })
-        .is_some_and(|status| status.is_paused_by_user())
+/// Returns the cause of a pause that libvirt records as a user's. It does so for a pivot too, and for a copy that has arrived and
+/// waits to be resumed, which gives `None`.
+pub(crate) fn suspension(name: &str) -> Option<PauseReason> {
+    Status::of(&DomainIdentity { name: name.to_owned(), uuid: None })?.suspension()
 }
 
 /// Returns the domain name and UUID from a QEMU process's command line.
@@ -300,16 +308,19 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_that_has_arrived_is_not_paused_by_a_user() {
-        let is_paused = |metadata: &str| {
+    fn a_pivot_or_an_arrival_is_no_pause_by_a_user() {
+        let cause = |metadata: &str| {
             let xml = format!(
                 "<domstatus state='paused' reason='user'><domain><metadata>{metadata}</metadata></domain></domstatus>"
             );
-            Status(Document::parse(&xml).expect("XML")).is_paused_by_user()
+            Status(Document::parse(&xml).expect("XML")).suspension()
         };
         let mark = |was: bool| {
             format!("<hafen:migration xmlns:hafen='{NAMESPACE}' source='another host' suspended='{was}'/>")
         };
-        assert_eq!([is_paused(""), is_paused(&mark(true)), is_paused(&mark(false))], [true, true, false]);
+        let user = Some(PauseReason::User);
+        assert_eq!([cause(""), cause(&mark(true)), cause(&mark(false))], [user, user, None]);
+        let pivot = format!("<hafen:pivot xmlns:hafen='{PIVOT_NAMESPACE}' to='/a'/>");
+        assert_eq!(cause(&pivot), Some(PauseReason::DiskSwitch));
     }
 }

@@ -4,7 +4,7 @@ use hafen_api::tasks::{Task, TaskId, TaskState, Until};
 use hafen_operations::power::PowerAction;
 use hafen_operations::{Cluster, Failure, GUEST_FAILED, Problem, Switch, Urgency, health_problems, names};
 use hafen_terminal::guard::{TerminalConsent, at_terminal};
-use hafen_vm_config::GuestShutdown;
+use hafen_vm_config::{GuestShutdown, PauseReason};
 
 use super::selected;
 use crate::arguments::vm::power::{PowerCommand, PowerOptions, ShutdownReaction};
@@ -77,11 +77,14 @@ fn stop(
     // The cluster never resumes a VM for its stop, since a pause may protect the disks from a second copy.
     let reports = cluster.running()?.brief_status().map(|status| status.resources).unwrap_or_default();
     let paused = reports.iter().filter(|one| one.paused.is_some() && vms.contains(&one.id.as_str()));
-    let paused: Vec<&str> = paused.map(|one| one.id.as_str()).collect();
-    for vm in &paused {
-        eprintln!(
-            "warning: {vm} is paused, so it is powered off. After `hafen vm resume {vm}` it could shut down"
-        );
+    let paused: Vec<_> = paused.map(|one| (one.id.as_str(), one.paused)).collect();
+    for (vm, pause) in &paused {
+        let after = if *pause == Some(PauseReason::DiskSwitch) {
+            "the switch of its disk".to_owned()
+        } else {
+            format!("`hafen vm resume {vm}`")
+        };
+        eprintln!("warning: {vm} is paused, so it is powered off. After {after} it could shut down");
     }
     for report in reports.iter().filter(|one| vms.contains(&one.id.as_str())) {
         if let Some(target) = &report.migrates_to {

@@ -144,6 +144,17 @@ fn a_vm_without_storage_gets_no_advice_to_free_space() {
 }
 
 #[test]
+fn a_vm_that_is_paused_for_a_disk_switch_gets_no_advice_to_resume_it() {
+    use hafen_vm_config::PauseReason;
+    let mut status = cluster();
+    for (pause, is_advised) in [(PauseReason::User, true), (PauseReason::DiskSwitch, false)] {
+        status.resources[0].paused = Some(pause);
+        let fix = crate::problems::resources::paused(&status, &status.resources[0]).expect("a problem").fix;
+        assert_eq!(fix.contains("`hafen vm resume web`"), is_advised, "{fix}");
+    }
+}
+
+#[test]
 fn the_warning_of_a_monitor_does_not_repeat_a_failed_guest() {
     let verdict = Verdict::Leave(guest::Obstacle::ReportOnly);
     let trouble = GuestTrouble { fault: GuestFault::Panic, since_seconds: 9, verdict, screenshot: false };
