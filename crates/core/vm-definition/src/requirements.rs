@@ -87,7 +87,14 @@ fn boot(os: Element<'_>, vm: &mut VmDefinition) {
     // Only the folder must exist: the file is created at the first start.
     match vm.nvram.clone().as_deref().map(|path| (path, path.rsplit_once('/'))) {
         Some((path, Some((folder, _)))) if path.starts_with('/') => vm.need_path(PathRole::Uefi, folder),
-        Some((other, _)) => vm.skip(format!("the UEFI variables {other}")),
+        Some((other, _)) => {
+            vm.skip(format!("the UEFI variables {other}"));
+            if other.contains("://") {
+                vm.forbid_migration(
+                    "its UEFI variables are on a network disk, where a live migration could lose changes",
+                );
+            }
+        }
         None => {}
     }
     if vm.hypervisor != Hypervisor::Kvm {

@@ -70,6 +70,7 @@ pub(crate) fn all() -> Methods {
         let running = hafen_vm_definition::VmDefinition::of_running(&call.running)?;
         hafen_hypervisor::firmware::prepare_arrival(&running, crate::deadline())
     });
+    methods.add(hafen_hypervisor::firmware::receive_variables);
     crate::watchdog::add_to(&mut methods);
     crate::lease_disk::add_to(&mut methods);
     crate::import::add_to(&mut methods);

@@ -10,6 +10,7 @@
 
 mod flash;
 mod keeper;
+mod nvram;
 mod store;
 mod tpm;
 
@@ -36,6 +37,7 @@ use crate::libvirt::qemu;
 
 pub use flash::complete_arrival;
 pub use keeper::run_keeper;
+pub use nvram::{Flash, receive_variables};
 
 /// The command of `hafen ocf` that runs a keeper. Its argument is the domain's folder.
 pub const KEEPER_COMMAND: &str = "firmware-keeper";
@@ -295,6 +297,8 @@ pub fn await_last_save(domain: &DomainIdentity, deadline: Deadline) {
 /// If the keeper does not end by the deadline. It is killed all the same, so at most one write is under way, which the store
 /// tolerates. Its volume stays locked until then, and the working copies stay until the next call.
 pub fn clean_up(domain: &DomainIdentity, deadline: Deadline) -> Result<(), String> {
+    // It exists only if the domain has arrived, and was never resumed.
+    let _ = fs::remove_file(nvram::inbox(&domain.name));
     let Some(folder) = Folder::existing(domain) else { return Ok(()) };
     if let Some(keeper) = folder.process(KEEPER) {
         // It may have ended by itself. swtpm dies with it.

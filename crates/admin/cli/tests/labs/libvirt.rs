@@ -80,6 +80,11 @@ fn full_uefi_variables_that_are_written_during_a_migration_are_kept() {
 }
 
 #[test]
+fn full_an_nvram_file_keeps_what_is_written_during_a_migration() {
+    firmware::keeps_what_is_written_to_its_own_nvram();
+}
+
+#[test]
 fn full_a_vm_gets_no_new_tpm_while_another_host_has_its_own() {
     firmware::a_start_needs_the_state_that_another_host_has();
 }

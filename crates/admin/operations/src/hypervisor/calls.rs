@@ -69,6 +69,8 @@ hafen_rpc::calls! {
     "domain.balloon" => Balloon { vm: VmDefinition } -> ();
     /// Provides the UEFI variables and TPM of a domain that is about to migrate here. `running` is its live XML.
     "domain.prepare-firmware" => PrepareFirmware { running: String } -> ();
+    /// Stores the `<nvram>` of a domain that has arrived here, and is still paused. `head` is the beginning of its flash, in Base64.
+    "domain.put-variables" => PutVariables { domain: String, size_bytes: usize, head: String } -> ();
     /// Returns the domains that temporarily cannot migrate.
     "domain.busy" => ListBusyDomains {} -> Vec<String>;
     /// Returns the domain for each pair of resource and file.

@@ -209,6 +209,7 @@ fn each_reference_of_a_domain_to_its_host_is_a_need_or_named() {
         ("<blkiotune><device><path>/dev/sdq</path></device></blkiotune>", "the file /dev/sdq"),
         ("<cpu mode='host-model'><feature policy='require' name='invtsc'/></cpu>", "immovable: its clock"),
         ("<qemu:commandline xmlns:qemu='q'/>", "unchecked <qemu:commandline>"),
+        ("<os><nvram><source protocol='nbd' name='a'/></nvram></os>", "immovable: its UEFI"),
     ] {
         assert!(ties(&domain_with(top, "")).contains(tie), "{top}: {}", ties(&domain_with(top, "")));
     }

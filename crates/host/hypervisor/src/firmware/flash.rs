@@ -2,7 +2,7 @@
 //!
 //! QEMU sends the flash once, and does not track the firmware's writes to it. A variable that is written later in the migration
 //! would be missing on the target. The firmware appends after that gap, and its next boot finds nothing beyond it.
-//! QEMU has no command that writes a flash, so this writes to its memory. QEMU copies that to the working copy when it resumes.
+//! QEMU has no command that writes a flash, so this writes to its memory. QEMU copies that to its file when it resumes.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,18 +12,28 @@ use std::path::Path;
 use hafen_vm_definition::{StateKind, working_variables};
 
 use super::keeper::read_copy;
+use super::nvram::{self, Flash};
 use super::{Folder, load};
 use crate::libvirt::identity::DomainIdentity;
 use crate::libvirt::qemu;
 
-/// Gives the paused domain the variables that its source has saved since this host was prepared.
+/// Gives the paused domain the variables that its source has sent, or has saved since this host was prepared.
 pub fn complete_arrival(domain: &DomainIdentity) -> io::Result<()> {
-    let Some(folder) = Folder::existing(domain) else { return Ok(()) };
-    let Some(store) = folder.order()?.variables else { return Ok(()) };
+    let flash = match nvram::received(domain)? {
+        None => newly_saved(domain)?,
+        received => received,
+    };
+    let Some(flash) = flash else { return Ok(()) };
+    update(qemu::pid(domain).ok_or_else(|| io::Error::other("libvirt has no record of its QEMU"))?, &flash)
+}
+
+fn newly_saved(domain: &DomainIdentity) -> io::Result<Option<Flash>> {
+    let Some(folder) = Folder::existing(domain) else { return Ok(None) };
+    let Some(store) = folder.order()?.variables else { return Ok(None) };
     let prepared = read_copy(Path::new(&working_variables(&domain.name)))?;
     let is_change = |saved: &Vec<u8>| saved.len() == prepared.len() && *saved != prepared;
-    let Some(saved) = load(StateKind::Variables, &store)?.filter(is_change) else { return Ok(()) };
-    update(qemu::pid(domain).ok_or_else(|| io::Error::other("libvirt has no record of its QEMU"))?, &saved)
+    let saved = load(StateKind::Variables, &store)?.filter(is_change);
+    Ok(saved.map(|head| Flash { size_bytes: head.len(), head }))
 }
 
 /// Returns the addresses of the private, writable mappings of this size that have no file.
@@ -42,10 +52,11 @@ fn follows(one: &[u8], other: &[u8]) -> bool {
     one.iter().zip(other).all(|(one, other)| one & other == *one)
 }
 
-fn update(pid: u32, saved: &[u8]) -> io::Result<()> {
+fn update(pid: u32, flash: &Flash) -> io::Result<()> {
+    let saved = &flash.head[..];
     let memory = File::options().read(true).write(true).open(format!("/proc/{pid}/mem"))?;
     let mut flashes = Vec::new();
-    for address in mappings(&fs::read_to_string(format!("/proc/{pid}/maps"))?, saved.len()) {
+    for address in mappings(&fs::read_to_string(format!("/proc/{pid}/maps"))?, flash.size_bytes) {
         let mut bytes = vec![0; saved.len()];
         memory.read_exact_at(&mut bytes, address)?;
         if matches!(StateKind::Variables.extract(&bytes), Ok(Some(_))) {

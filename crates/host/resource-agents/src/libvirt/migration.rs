@@ -24,6 +24,7 @@ use hafen_system::network::resolve;
 use hafen_vm_definition::{Disk, Requirement};
 
 use super::daemon;
+use super::nvram::Nvram;
 use super::parameters::Parameters;
 use super::preparation::{Departure, after_leaving, before_migration};
 use super::settle::{cancel_chain_job, settle_disks};
@@ -131,6 +132,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     if client.until(vm.soon()).job(domain)?.is_some() {
         return Err(AgentError::generic("libvirt is busy with another job on this VM, such as a backup"));
     }
+    let nvram = running.as_ref().map_or(Ok(None), |running| Nvram::before_migration(vm, running))?;
     if let Some(running) = &running {
         before_migration(vm, running, target)?;
     }
@@ -146,6 +148,9 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
             .is_some_and(|state| DomainState::of(state) != DomainState::Off)
     {
         return Err(AgentError::generic("libvirt reports success, but the VM is still here"));
+    }
+    if let Some(nvram) = nvram {
+        nvram.send_changes(vm, target);
     }
     after_leaving(vm, Departure::Sent);
     Ok(())

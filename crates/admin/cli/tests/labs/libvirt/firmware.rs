@@ -164,9 +164,26 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
     Some(())
 }
 
-/// Gives a stopped VM without a TPM one of libvirt's, as an imported VM has. Returns the file for its state, which all hosts share.
 pub(crate) fn keeps_what_is_written_during_a_migration() -> Option<()> {
+    writes_during_a_migration(&Windows::started()?, 2);
+    Some(())
+}
+
+pub(crate) fn keeps_what_is_written_to_its_own_nvram() -> Option<()> {
     let vm = Windows::started()?;
+    let file = format!("{}/win_VARS.fd", vm.0.shared());
+    vm.run("hafen vm stop win --wait");
+    vm.run(&format!("cp /usr/share/OVMF/OVMF_VARS_4M.ms.fd {file} && chmod 666 {file}"));
+    let edit = format!("sed 's,/run/libvirt/hafen/domain-win/variables.fd,{file},' >/tmp/win.xml");
+    vm.run(&format!("hafen vm show win | {edit} && hafen vm edit win --file /tmp/win.xml"));
+    vm.run("hafen vm start win --wait");
+    assert_eq!(vm.found(2)[1], 0);
+    writes_during_a_migration(&vm, 3);
+    Some(())
+}
+
+/// Lets the guest count after QEMU has sent its flash, and checks what its next boot finds.
+fn writes_during_a_migration(vm: &Windows, next_boot: usize) {
     let [source, target] = vm.hosts("win");
     // With these limits the migration cannot end. QEMU has sent the flash when its second round begins.
     let set = "hafen crm resource param win set";
@@ -181,10 +198,10 @@ pub(crate) fn keeps_what_is_written_during_a_migration() -> Option<()> {
     vm.run("hafen vm stop win --wait");
     let count = vm.last_stored();
     vm.run("hafen vm start win --wait");
-    vm.finds(2, count);
-    Some(())
+    vm.finds(next_boot, count);
 }
 
+/// Gives a stopped VM without a TPM one of libvirt's, as an imported VM has. Returns the file for its state, which all hosts share.
 fn give_emulated_tpm(fixture: &Fixture, vm: &str) -> String {
     let (top, shared) = ("/var/lib/libvirt/swtpm", fixture.shared());
     for host in fixture.hosts() {
