@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
 use fuser::consts::FOPEN_DIRECT_IO;
@@ -20,13 +20,15 @@ use fuser::{
 use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
-use super::pieces::{self, Item, PIECE_BYTES, PIECES_PER_FOLDER, ZEROS_FILE};
+use super::pieces::{self, Hash, Item, PIECE_BYTES, PIECES_PER_FOLDER, ZEROS_FILE};
 use crate::files::Transfer;
 
 /// How long the kernel may keep attributes. They never change.
 const CACHE_TIME: Duration = Duration::from_secs(3600);
 const NOT_FOUND: i32 = Errno::NOENT.raw_os_error();
 const UNREADABLE: i32 = Errno::IO.raw_os_error();
+/// Limit of the pieces that are read before restic opens them. It opens two files at a time.
+const READ_AHEAD_PIECES: usize = 2;
 
 /// The number of names that restic has looked up.
 pub(super) static LOOKUPS: AtomicU64 = AtomicU64::new(0);
@@ -65,6 +67,17 @@ impl Node {
     }
 }
 
+/// The data and hash of a piece, once a thread has read it. `None` after a failure.
+type Slot = Arc<OnceLock<Option<(Arc<Vec<u8>>, Hash)>>>;
+
+#[derive(Default)]
+struct ReadAhead {
+    /// The pieces that restic has not opened yet, by item and piece.
+    slots: BTreeMap<(usize, u64), Slot>,
+    /// For each item, the piece after the last one that was opened or read ahead.
+    next: BTreeMap<usize, u64>,
+}
+
 /// The content of the file system.
 pub(super) struct Tree {
     pub(super) items: Vec<Item>,
@@ -73,15 +86,20 @@ pub(super) struct Tree {
     transfer: Arc<Transfer>,
     /// The data of each open file, by its handle.
     open: Mutex<BTreeMap<u64, Arc<Vec<u8>>>>,
+    ahead: Mutex<ReadAhead>,
 }
 
 impl Tree {
     pub(super) fn new(items: Vec<Item>, transfer: Arc<Transfer>) -> Self {
-        Self { items, failure: OnceLock::new(), transfer, open: Mutex::default() }
+        Self { items, failure: OnceLock::new(), transfer, open: Mutex::default(), ahead: Mutex::default() }
     }
 
     fn open_files(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<Vec<u8>>>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn ahead(&self) -> MutexGuard<'_, ReadAhead> {
+        self.ahead.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns a folder's entry at a position, with its name.
@@ -144,31 +162,66 @@ impl Tree {
         })
     }
 
-    /// Reads a file and replies. It hashes a piece after that, while restic is busy with it.
-    fn open_file(&self, node: Node, handle: u64, reply: ReplyOpen) {
-        let opened = |data: Arc<Vec<u8>>, reply: ReplyOpen| {
-            self.open_files().insert(handle, data);
-            reply.opened(handle, FOPEN_DIRECT_IO);
-        };
-        let Node::Piece(item, piece) = node else {
-            return opened(Arc::new(vec![0; PIECE_BYTES as usize]), reply);
-        };
+    /// Keeps the first error, which fails the backup.
+    fn checked<T>(&self, item: usize, result: io::Result<T>) -> Option<T> {
+        result.map_err(|error| drop(self.failure.set((self.items[item].name.clone(), error)))).ok()
+    }
+
+    fn load(&self, item: usize, piece: u64) -> Option<(Arc<Vec<u8>>, Hash)> {
         // After an error, the connection's next reply could be that of another request.
         if self.failure.get().is_some() {
-            return reply.error(UNREADABLE);
+            return None;
         }
-        let item = &self.items[item];
-        let fail = |error: io::Error| drop(self.failure.set((item.name.clone(), error)));
-        match item.read(piece).map(Arc::new) {
-            Ok(data) => {
-                let _ = self.transfer.advance(data.len() as u64);
-                opened(data.clone(), reply);
-                item.record_hash(piece, &data).unwrap_or_else(fail);
-            }
-            Err(error) => {
-                fail(error);
-                reply.error(UNREADABLE);
-            }
+        let data = self.checked(item, self.items[item].read(piece))?;
+        let hash = pieces::piece_hash(&data);
+        Some((Arc::new(data), hash))
+    }
+
+    /// Returns a piece for restic. Its hash is recorded only now, because that marks it as read by restic.
+    fn take_piece(&self, item: usize, piece: u64) -> Option<Arc<Vec<u8>>> {
+        let slot = {
+            let mut ahead = self.ahead();
+            let next = ahead.next.entry(item).or_default();
+            *next = (piece + 1).max(*next);
+            ahead.slots.remove(&(item, piece)).unwrap_or_default()
+        };
+        let (data, hash) = slot.get_or_init(|| self.load(item, piece)).clone()?;
+        self.checked(item, self.items[item].record_hash(piece, hash))?;
+        let _ = self.transfer.advance(data.len() as u64);
+        Some(data)
+    }
+
+    /// Adds a slot for an item's next changed piece, if there is one and room for it.
+    fn reserve(&self, item: usize) -> Option<(u64, Slot)> {
+        let mut ahead = self.ahead();
+        if ahead.slots.len() >= READ_AHEAD_PIECES {
+            return None;
+        }
+        let (disk, next) = (&self.items[item], ahead.next.entry(item).or_default());
+        let found =
+            (*next..disk.pieces()).find(|piece| disk.entry(*piece).is_ok_and(|entry| entry.is_unread()));
+        *next = found.map_or(disk.pieces(), |piece| piece + 1);
+        let piece = found?;
+        Some((piece, Arc::clone(ahead.slots.entry((item, piece)).or_default())))
+    }
+
+    /// Reads and hashes the pieces that restic opens next, so that it waits neither for the storage nor for a hash.
+    fn read_ahead(&self, item: usize) {
+        while let Some((piece, slot)) = self.reserve(item) {
+            slot.get_or_init(|| self.load(item, piece));
+        }
+    }
+
+    fn open_file(&self, node: Node, handle: u64, reply: ReplyOpen) {
+        let data = match node {
+            Node::Piece(item, piece) => self.take_piece(item, piece),
+            _ => Some(Arc::new(vec![0; PIECE_BYTES as usize])),
+        };
+        let Some(data) = data else { return reply.error(UNREADABLE) };
+        self.open_files().insert(handle, data);
+        reply.opened(handle, FOPEN_DIRECT_IO);
+        if let Node::Piece(item, _) = node {
+            self.read_ahead(item);
         }
     }
 }
@@ -180,8 +233,6 @@ fn link() -> String {
 struct Server {
     tree: Arc<Tree>,
     last_handle: u64,
-    /// The threads that read and hash the open files, by their handles.
-    readers: BTreeMap<u64, JoinHandle<()>>,
 }
 
 impl Filesystem for Server {
@@ -225,17 +276,7 @@ impl Filesystem for Server {
     fn open(&mut self, _: &Request<'_>, inode: u64, _: i32, reply: ReplyOpen) {
         self.last_handle += 1;
         let (tree, handle) = (self.tree.clone(), self.last_handle);
-        self.readers.retain(|_, reader| !reader.is_finished());
-        self.readers.insert(handle, thread::spawn(move || tree.open_file(Node::of(inode), handle, reply)));
-    }
-
-    /// Holds up the closing of a file until it is hashed. So all hashes exist when restic ends, and no pieces pile up in memory.
-    fn flush(&mut self, _: &Request<'_>, _: u64, handle: u64, _: u64, reply: ReplyEmpty) {
-        let Some(reader) = self.readers.remove(&handle) else { return reply.ok() };
-        thread::spawn(move || {
-            let _ = reader.join();
-            reply.ok();
-        });
+        thread::spawn(move || tree.open_file(Node::of(inode), handle, reply));
     }
 
     fn read(
@@ -281,7 +322,7 @@ impl Mount {
         let options = CString::new(format!("fd={},rootmode=40000,user_id=0,group_id=0", device.as_raw_fd()))?;
         let flags = MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
         mount("hafen-backup", folder, "fuse", flags, options.as_c_str())?;
-        let server = Server { tree, last_handle: 0, readers: BTreeMap::new() };
+        let server = Server { tree, last_handle: 0 };
         thread::spawn(move || Session::from_fd(server, device.into(), SessionACL::Owner).run());
         Ok(Self(folder.to_owned()))
     }
@@ -290,5 +331,36 @@ impl Mount {
 impl Drop for Mount {
     fn drop(&mut self) {
         let _ = unmount(&self.0, UnmountFlags::DETACH);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::pieces::Source;
+    use super::*;
+
+    #[test]
+    fn reading_ahead_is_limited_and_does_not_count_as_read_by_restic() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let piece = |number: u64| vec![number as u8 + 1; PIECE_BYTES as usize];
+        let source = Source::Memory([0, 1, 2, 3, 4].map(piece).concat());
+        let item = Item::new("vda", source, None, folder.path(), 1).expect("an item");
+        // This piece is unchanged.
+        item.record_hash(2, pieces::hash(&piece(2))).expect("recorded");
+        let tree = Tree::new(vec![item], Arc::default());
+        let open = |number: u64| {
+            assert!(tree.take_piece(0, number).is_some_and(|data| *data == piece(number)));
+            tree.read_ahead(0);
+            Vec::from_iter(tree.ahead().slots.keys().map(|key| key.1))
+        };
+        assert_eq!([0, 3, 1].map(open), [vec![1, 3], vec![1, 4], vec![4]]);
+        assert!(tree.items[0].describe(folder.path()).is_err());
+        assert_eq!(tree.transfer.bytes().0, 3 * PIECE_BYTES);
+
+        assert!(open(4).is_empty());
+        tree.items[0].describe(folder.path()).expect("complete");
+        let lines =
+            [0, 1, 2, 3, 4].map(|number| pieces::hash_line("vda", number, &pieces::hash(&piece(number))));
+        assert_eq!(fs::read_to_string(folder.path().join("vda.sha256")).expect("a list"), lines.concat());
     }
 }

@@ -31,6 +31,12 @@ pub(super) fn hash(data: &[u8]) -> Hash {
     digest(&SHA256, data).as_ref().first_chunk().copied().unwrap_or_default()
 }
 
+/// Like [`hash`], but quick for zeros. A volume has no holes, so many of its pieces are zeros.
+pub(super) fn piece_hash(data: &[u8]) -> Hash {
+    let is_zeros = data.len() as u64 == PIECE_BYTES && data.chunks(ZEROS.len()).all(|block| block == ZEROS);
+    if is_zeros { *ZEROS_HASH } else { hash(data) }
+}
+
 pub(super) fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
     digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
@@ -67,6 +73,10 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub(super) fn is_unread(&self) -> bool {
+        self.hash == Hash::default()
+    }
+
     fn read(table: &File, piece: u64) -> io::Result<Self> {
         let mut bytes = [0; ENTRY_BYTES as usize];
         table.read_exact_at(&mut bytes, piece * ENTRY_BYTES)?;
@@ -188,12 +198,9 @@ impl Item {
         }
     }
 
-    /// Records the hash of a piece that was read. A volume has no holes, so many of its pieces are zeros.
-    pub(super) fn record_hash(&self, piece: u64, data: &[u8]) -> io::Result<()> {
-        let is_zeros =
-            data.len() as u64 == PIECE_BYTES && data.chunks(ZEROS.len()).all(|block| block == ZEROS);
-        Entry { hash: if is_zeros { *ZEROS_HASH } else { hash(data) }, ..self.entry(piece)? }
-            .write(&self.table, piece)
+    /// Records the hash of a piece that restic has opened.
+    pub(super) fn record_hash(&self, piece: u64, hash: Hash) -> io::Result<()> {
+        Entry { hash, ..self.entry(piece)? }.write(&self.table, piece)
     }
 
     /// Writes the list of hashes into a folder. Fails if restic has skipped a changed piece.
@@ -201,11 +208,11 @@ impl Item {
         let mut list = BufWriter::new(File::create(folder.join(format!("{}.sha256", self.name)))?);
         let mut whole = Context::new(&SHA256);
         for piece in 0..self.pieces() {
-            let Entry { hash, .. } = self.entry(piece)?;
-            if hash == Hash::default() {
+            let entry = self.entry(piece)?;
+            if entry.is_unread() {
                 return Err(io::Error::other(format!("restic has not read {}", path(&self.name, piece))));
             }
-            let line = hash_line(&self.name, piece, &hash);
+            let line = hash_line(&self.name, piece, &entry.hash);
             whole.update(line.as_bytes());
             list.write_all(line.as_bytes())?;
         }
