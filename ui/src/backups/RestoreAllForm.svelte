@@ -31,6 +31,12 @@
       about="Whose VMs to restore from a shared target. The preview names the other clusters."
       bind:value={form.cluster}
     />
+    <Input
+      label="Gone cluster"
+      hint="for a backup of another cluster"
+      about="Type its name to confirm that it no longer runs any VM."
+      bind:value={form.goneCluster}
+    />
     <Waiting on={choices} what="the pools" />
     {#if choices.value}
       <Select label="Storage" among={{ '': 'As in the backup', ...poolList(choices.value) }} bind:value={form.pool} />

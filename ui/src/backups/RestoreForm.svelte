@@ -62,6 +62,12 @@
         {/each}
       {/if}
       {#if form.mode === 'new'}
+        <Input
+          label="Gone cluster"
+          hint="for a backup of another cluster"
+          about="Type its name to confirm that it no longer runs any VM."
+          bind:value={form.goneCluster}
+        />
         <label class="tick indented"><input type="checkbox" bind:checked={form.starts} /> Start the new VM</label>
       {:else}
         <label class="tick indented">

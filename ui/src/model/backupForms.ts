@@ -180,6 +180,7 @@ export function scheduleOptions(form: ScheduleForm): Schemas['BackupScheduleOpti
 
 export const restoreAllForm = () => ({
   cluster: '',
+  goneCluster: '',
   /** Empty for the pools that the disks had. */
   pool: '',
   pools: '',
@@ -211,6 +212,7 @@ export function restoreAllErrors({ pools, bridges }: RestoreAllForm): Errors {
 export function restoreAllOptions(form: RestoreAllForm): Schemas['RestoreAll'] {
   return {
     cluster: given(form.cluster),
+    gone_cluster: given(form.goneCluster),
     pool: given(form.pool),
     pools: mapping(form.pools),
     bridges: mapping(form.bridges),

@@ -128,6 +128,7 @@ test('a restore is beside the VM by default, and the options of one mode do not 
     backup: 'ab',
     pool: null,
     trust_definition: false,
+    gone_cluster: null,
     bridges: { dmz: 'br1' },
   };
   expect(restoreOf('nas', 'web', 'ab', form)).toEqual({

@@ -111,6 +111,7 @@ export function restoreForm(vm: string, machines: Record<string, Machine>) {
     starts: false,
     deletesReplaced: false,
     isTrusted: false,
+    goneCluster: '',
   };
 }
 
@@ -127,6 +128,7 @@ export function restoreOf(target: string, vm: string, backup: string, form: Retu
     bridges: Object.fromEntries(Object.entries(form.bridges).filter(([old, chosen]) => old !== chosen)),
     trust_definition: form.isTrusted,
     start: !isInPlace && form.starts,
+    gone_cluster: given(form.goneCluster),
   };
   return { change: 'restore', restore };
 }

@@ -90,6 +90,9 @@ pub(crate) struct Restore {
     /// Start the VM afterwards
     #[arg(long)]
     pub(crate) start: bool,
+    /// Confirm that this other cluster, which has had the VM, is gone, instead of typing its name. --yes does not do that
+    #[arg(long, value_name = "NAME", conflicts_with = "in_place")]
+    pub(crate) gone_cluster: Option<String>,
     /// Restore the disks of a pool or folder to another one. Can be repeated
     #[arg(long, value_name = "OLD=NEW", value_parser = mapping)]
     pub(crate) map_pool: Vec<(String, String)>,

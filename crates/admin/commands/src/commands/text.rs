@@ -80,6 +80,11 @@ pub(super) fn confirm_to(
         ))
         .into());
     }
+    require_typed(deed, question, wanted, &format!("--yes-host {host}"))
+}
+
+/// Prints `question` and requires the user to type `wanted`. `option` is what a script gives instead.
+pub(super) fn require_typed(deed: &str, question: &str, wanted: &str, option: &str) -> anyhow::Result<()> {
     eprint!("{}", wrapped("", question));
     eprint!("Type \"{wanted}\" to {deed}: ");
     std::io::stderr().flush()?;
@@ -91,7 +96,7 @@ pub(super) fn confirm_to(
     if !typed.ends_with('\n') {
         eprintln!();
     }
-    let hint = format!("nothing was done: \"{wanted}\" was not typed. Scripts give --yes-host {host}");
+    let hint = format!("nothing was done: \"{wanted}\" was not typed. Scripts give {option}");
     Err(WrongInput(hint).into())
 }
 

@@ -2,6 +2,7 @@
 
 mod configuration;
 mod in_place;
+mod other_cluster;
 mod series;
 mod settings;
 mod test;
@@ -16,14 +17,17 @@ use hafen_vm_definition::{
 };
 use serde::{Deserialize, Serialize};
 
+use self::other_cluster::OtherCluster;
 use self::settings::SavedSettings;
 use super::disks::named_files;
 use super::firmware::blank;
 use super::planned_disks::folder_of;
 use super::{PreparedChange, Storage, all_stored, refuse};
+use crate::backups::named_target;
+use crate::cluster::now;
 use crate::hypervisor::{
-    Consistency, Content, DiskPath, IdentifyDisk, Manifest, NewFile, ReadManifest, RestoreSource, TPM_ITEM,
-    UEFI_ITEM, identities,
+    Consistency, Content, DiskPath, IdentifyDisk, ListedBackup, Manifest, NewFile, ReadManifest,
+    RestoreSource, TPM_ITEM, UEFI_ITEM, identities,
 };
 use crate::pools::{pool_of_volume, pools};
 use crate::problems::names;
@@ -64,6 +68,10 @@ pub struct RestoreSpec {
     pub is_trusted: bool,
     /// Whether the restore fails, instead of making a copy, if another VM has the backup's UUID or one of its MAC addresses.
     pub refuses_copy: bool,
+    /// The name of another cluster that has had the VM, which the user has typed to confirm that it is gone.
+    pub gone_cluster: Option<String>,
+    /// When the user has asked for a restore that is planned later, in seconds since the Unix epoch.
+    pub requested_s: Option<u64>,
 }
 
 /// The task that applies a prepared restore.
@@ -75,6 +83,7 @@ pub(super) enum RestoreTask {
 struct FoundBackup {
     target: String,
     id: String,
+    listed: ListedBackup,
     manifest: Manifest,
 }
 
@@ -86,7 +95,13 @@ impl FoundBackup {
         id: Option<&str>,
     ) -> Result<Self, Failure> {
         let (target, backup, manifest) = cluster.find_backup(target, name, id)?;
-        Ok(Self { target: target.name, id: backup.id, manifest })
+        Ok(Self { target: target.name, id: backup.id.clone(), listed: backup, manifest })
+    }
+
+    fn other_cluster(&self, cluster: &mut Cluster) -> Result<Option<OtherCluster>, Failure> {
+        let target = named_target(&cluster.cib(false)?, Some(self.target.as_str()))?;
+        let mark = target.mark(&cluster.running()?.brief_status()?.cluster);
+        Ok(OtherCluster::of(&self.listed, &cluster.list_backups(&target, None)?, &mark))
     }
 
     fn definition(&self) -> Result<VmDefinition, Failure> {
@@ -291,18 +306,24 @@ impl PreparedChange {
 
     /// Returns a restored definition under its name, with the VM's settings and the lines of the preview. A copy beside its original
     /// gets a new identity and no settings: it would join the original's schedules and constraints, and check the original's address.
+    ///
+    /// `other` is another cluster that has had the VM. It is cleared for a copy.
     fn identify_restored(
         &self,
         found: &FoundBackup,
         vm: VmDefinition,
-        name: &str,
-        refuses_copy: bool,
+        (name, spec): (&str, &RestoreSpec),
+        other: &mut Option<OtherCluster>,
     ) -> Result<(VmDefinition, SavedSettings, Vec<String>), Failure> {
         let shares_identity = |(_, other): &(String, VmDefinition)| {
             vm.uuid.is_some() && other.uuid == vm.uuid || other.macs.iter().any(|mac| vm.macs.contains(mac))
         };
-        if let Some((original, _)) = self.hosts.others(&self.base, name).into_iter().find(shares_identity) {
-            if refuses_copy {
+        let here = self.hosts.others(&self.base, name).into_iter().find(shares_identity).map(|(id, _)| id);
+        let elsewhere = other.as_ref().filter(|_| name != spec.vm && spec.gone_cluster.is_none());
+        let elsewhere = elsewhere.map(|cluster| format!("{} of the cluster {}", spec.vm, cluster.name));
+        if let Some(original) = here.or(elsewhere) {
+            *other = None;
+            if spec.refuses_copy {
                 return refuse(format!(
                     "{original} has the UUID or a MAC address of {name}. For a copy, restore {name} alone"
                 ));
@@ -323,6 +344,7 @@ impl PreparedChange {
         let mut lines = vec![
             "  It keeps its UUID and MAC addresses. The original must not run in another cluster.".to_owned(),
         ];
+        lines.extend(other.as_ref().map(|cluster| cluster.check(spec, now())).transpose()?);
         lines.extend(
             settings.is_none().then(|| format!("Warning: the backup lacks the tags and settings of {name}.")),
         );
@@ -336,6 +358,7 @@ impl PreparedChange {
         found: &FoundBackup,
         spec: &RestoreSpec,
         restrict: bool,
+        other: &mut Option<OtherCluster>,
     ) -> Result<BTreeSet<String>, Failure> {
         let name = spec.name.as_ref().unwrap_or(&spec.vm);
         if spec.name.is_none() && self.base.resource(name).is_some() {
@@ -347,7 +370,7 @@ impl PreparedChange {
         }
         self.must_be_free(name)?;
         let (vm, files) = self.plan_restore(found, spec, name, Purpose::NewVm)?;
-        let (vm, settings, notes) = self.identify_restored(found, vm, name, spec.refuses_copy)?;
+        let (vm, settings, notes) = self.identify_restored(found, vm, (name, spec), other)?;
         let starts = spec.starts && !settings.is_template;
         let homes = self.restoring_hosts(self.homes(name, &[]));
         let fit = self.fit_new(&vm, &files, &homes)?;
@@ -371,16 +394,29 @@ impl PreparedChange {
 impl Cluster {
     /// Prepares a restore. With `restrict`, the VM is banned from the hosts that lack something it needs.
     pub fn prepare_restore(&mut self, spec: &RestoreSpec, restrict: bool) -> Result<PreparedChange, Failure> {
+        let (change, other) = self.prepare_unconfirmed_restore(spec, restrict)?;
+        other.map_or(Ok(()), |cluster| spec.must_confirm_gone(&cluster)).map(|()| change)
+    }
+
+    /// Like [`Self::prepare_restore`], for a caller that asks afterwards. Also returns the cluster of which the user must confirm
+    /// that it is gone.
+    pub fn prepare_unconfirmed_restore(
+        &mut self,
+        spec: &RestoreSpec,
+        restrict: bool,
+    ) -> Result<(PreparedChange, Option<String>), Failure> {
         let found = FoundBackup::find(self, &spec.vm, spec.target.as_deref(), spec.backup.as_deref())?;
+        // In place, this cluster has the VM's identity already.
+        let mut other = if spec.is_in_place { None } else { found.other_cluster(self)? };
         let mut change = self.prepare()?;
         if spec.is_in_place {
             self.prepare_in_place(&mut change, &found, spec, restrict)?;
         } else {
-            let tags = change.restore_as_new(&found, spec, restrict)?;
+            let tags = change.restore_as_new(&found, spec, restrict, &mut other)?;
             change = self.foresee(change)?;
             change.restore_tags(spec.name.as_ref().unwrap_or(&spec.vm), &tags);
         }
         change.lines.insert(0, found.describe());
-        Ok(change)
+        Ok((change, other.map(|cluster| cluster.name)))
     }
 }

@@ -196,7 +196,11 @@ fn full_a_new_cluster_restores_all_vms_with_their_rules() {
     add_target(&new);
     fails(&new, "backup restore --all", "--folder");
     fails(&new, &format!("backup restore --all --folder {pool}"), &kernel);
-    new.hafen(&format!("backup restore --all --map-pool {old_pool}={pool} --trust-definition"));
+    let restore = format!("backup restore --all --map-pool {old_pool}={pool} --trust-definition");
+    fails(&new, &format!("{restore} --gone-cluster another"), "could run twice");
+    let preview = new.hafen(&format!("{restore} --dry-run"));
+    let gone = preview.split("Warning: the cluster ").nth(1).and_then(|rest| rest.split(' ').next());
+    new.hafen(&format!("{restore} --gone-cluster {}", gone.expect("the old cluster")));
     assert_eq!(identity(&new, &pool), before);
     let shown = new.hafen("crm configure show");
     assert!(shown.contains("tag nightly vm1") && !shown.contains("location near"), "{shown}");

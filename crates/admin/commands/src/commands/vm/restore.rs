@@ -19,6 +19,7 @@ use crate::arguments::restore::{BackupChoice, ConfigurationPartName, Restore, Re
 use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
 use crate::commands::editing::{self, confirm_or_decline, guard_settings};
 use crate::commands::task::follow;
+use crate::commands::text::require_typed;
 use crate::target;
 
 pub(crate) fn run(command: RestoreCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
@@ -47,19 +48,37 @@ fn finish(cluster: &mut Cluster, task: TaskId, options: &FollowOptions) -> anyho
     Ok(result.is_some())
 }
 
-/// Prepares a restore, and prints its preview.
-fn previewed(cluster: &mut Cluster, spec: &RestoreSpec, restrict: bool) -> Result<PreparedChange, Failure> {
-    let change = cluster.prepare_restore(spec, restrict)?;
+fn print_preview(change: &PreparedChange) {
     change.lines.iter().chain(&guard::lines(&change.preview)).for_each(|line| outln!("{}", printable(line)));
-    Ok(change)
+}
+
+/// Asks whether to go on. If another cluster has had the VMs, the user must confirm that it is gone, also with `--yes`.
+fn confirm(spec: &RestoreSpec, other_cluster: Option<&str>, how: &PreviewOptions) -> anyhow::Result<()> {
+    match other_cluster {
+        Some(name) if spec.gone_cluster.is_none() => {
+            let name = printable(name);
+            let question =
+                format!("If the cluster {name} still runs a VM that is restored here, that VM runs twice.");
+            return require_typed(
+                "confirm that it is gone",
+                &question,
+                &name,
+                &format!("--gone-cluster {name}"),
+            );
+        }
+        Some(name) => spec.must_confirm_gone(name)?,
+        None => {}
+    }
+    Ok(confirm_or_decline(how.assume_yes.yes, "Go on?")?)
 }
 
 fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {
-    let mut change = previewed(cluster, spec, how.restrict)?;
+    let (mut change, other_cluster) = cluster.prepare_unconfirmed_restore(spec, how.restrict)?;
+    print_preview(&change);
     if how.dry_run {
         return Ok(());
     }
-    confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+    confirm(spec, other_cluster.as_deref(), how)?;
     let next_steps = std::mem::take(&mut change.next_steps);
     let task = cluster.submit_prepared(change, awaits_start(&how.follow))?;
     if finish(cluster, task.id, &how.follow)? {
@@ -71,16 +90,19 @@ fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) 
 /// Restores the VMs whose preview succeeds, and then fails for the others.
 fn restore_all(cluster: &mut Cluster, spec: &RestoreSpec, options: &Restore) -> anyhow::Result<()> {
     let how = &options.how;
-    let MissingVms { mut specs, notes } = cluster.missing_vms(spec, options.cluster.as_deref())?;
+    let MissingVms { mut specs, notes, other_cluster } =
+        cluster.missing_vms(spec, options.cluster.as_deref())?;
     let mut failures = Vec::new();
-    specs.retain(|spec| {
-        let result = previewed(cluster, spec, how.restrict);
+    specs.retain_mut(|spec| {
+        // The user confirms this below, before anything is submitted.
+        spec.gone_cluster = spec.gone_cluster.take().or_else(|| other_cluster.clone());
+        let result = cluster.prepare_restore(spec, how.restrict).inspect(print_preview);
         result.map_err(|error| failures.push(printable(&format!("{}: {error}", spec.vm)))).is_ok()
     });
     notes.iter().for_each(|line| outln!("{}", printable(line)));
     if !how.dry_run && !specs.is_empty() {
         failures.iter().for_each(|why| outln!("Left out: {why}"));
-        confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+        confirm(spec, other_cluster.as_deref(), how)?;
         let ids: Vec<TaskId> =
             cluster.submit_restores(specs, how.restrict)?.iter().map(|task| task.id).collect();
         let followed = follow(cluster, &ids, &how.follow, Until::Ended);
@@ -108,6 +130,8 @@ fn restore(cluster: &mut Cluster, options: &Restore) -> anyhow::Result<()> {
         starts: options.start,
         is_trusted: options.trust_definition,
         refuses_copy: false,
+        gone_cluster: options.gone_cluster.clone(),
+        requested_s: None,
     };
     if options.all {
         restore_all(cluster, &spec, options)?;

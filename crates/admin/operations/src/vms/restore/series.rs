@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::RestoreSpec;
 use crate::backups::{CLUSTER, REQUESTED_MAXIMUM, THIS_CLUSTER, named_target, series_subject};
+use crate::cluster::now;
 use crate::hypervisor::ListedBackup;
 use crate::problems::names;
 use crate::tasks::{Flow, OnConflict, Procedure, Subject, Task, TaskContext, TaskKind};
@@ -27,6 +28,8 @@ pub struct MissingVms {
     pub specs: Vec<RestoreSpec>,
     /// Sentences about the VMs that are not among them.
     pub notes: Vec<String>,
+    /// The cluster that has made their backups, unless that is this one. The user must confirm that it is gone.
+    pub other_cluster: Option<String>,
 }
 
 /// Restores a VM as a new one, after the earlier tasks of this kind.
@@ -185,13 +188,15 @@ impl Cluster {
             ));
             missing.truncate(room);
         }
+        let other_cluster = missing.first().map(|one| one.owner.clone()).filter(|owner| *owner != mark);
         let of = |one: ListedBackup| RestoreSpec {
             vm: one.name,
             backup: Some(one.id),
             refuses_copy: true,
+            requested_s: Some(now()),
             ..spec.clone()
         };
-        Ok(MissingVms { specs: missing.into_iter().map(of).collect(), notes })
+        Ok(MissingVms { specs: missing.into_iter().map(of).collect(), notes, other_cluster })
     }
 
     /// Submits the restores of [`Self::missing_vms`].

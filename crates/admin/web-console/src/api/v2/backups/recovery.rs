@@ -37,6 +37,7 @@ pub(crate) struct RestoreAll {
     bridges: Option<BTreeMap<String, String>>,
     start: Option<bool>,
     trust_definition: Option<bool>,
+    gone_cluster: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, Deserialize)]
@@ -64,10 +65,22 @@ pub(crate) struct SavedConfiguration {
 
 impl RestoreAll {
     fn spec(self, target: &str) -> Result<RestoreSpec, Failure> {
-        let Self { pool, folder, thin, pools, bridges, start, trust_definition, cluster: _ } = self;
+        let Self { pool, folder, thin, pools, bridges, start, trust_definition, gone_cluster, cluster: _ } =
+            self;
         let target = Some(target.to_owned());
-        Restore { target, pool, folder, thin, pools, bridges, start, trust_definition, ..Restore::default() }
-            .spec()
+        Restore {
+            target,
+            pool,
+            folder,
+            thin,
+            pools,
+            bridges,
+            start,
+            trust_definition,
+            gone_cluster,
+            ..Restore::default()
+        }
+        .spec()
     }
 }
 
@@ -123,7 +136,7 @@ pub(crate) async fn restore_all(
         let _slot = slot;
         target_of(&administered(cluster)?, &name)?;
         let source = body.cluster.clone();
-        let MissingVms { specs, notes: mut lines } =
+        let MissingVms { specs, notes: mut lines, other_cluster } =
             cluster.missing_vms(&body.spec(&name)?, source.as_deref())?;
         if specs.is_empty() {
             return Ok((lines, Vec::new()));
@@ -133,6 +146,7 @@ pub(crate) async fn restore_all(
             lines.extend(preview_all(cluster, &specs, restrict)?);
             return Ok((lines, Vec::new()));
         }
+        other_cluster.map_or(Ok(()), |other| specs[0].must_confirm_gone(&other))?;
         who.note(format_args!("begins: {}", lines.join(" ")));
         Ok((lines, cluster.submit_restores(specs, restrict)?))
     });

@@ -50,6 +50,8 @@ pub(crate) struct Restore {
     pub(super) start: Option<bool>,
     /// Keep the files and devices of the host that the backup's definition names.
     pub(super) trust_definition: Option<bool>,
+    /// The name of the other cluster that has had the VM, typed to confirm that it is gone. The refusal names it.
+    pub(super) gone_cluster: Option<String>,
 }
 
 /// A boot of a backup without a network. Its task fails unless the guest comes up.
@@ -103,6 +105,8 @@ impl Restore {
             starts: self.start == Some(true),
             is_trusted: self.trust_definition == Some(true),
             refuses_copy: false,
+            gone_cluster: text(&self.gone_cluster),
+            requested_s: None,
         })
     }
 }
