@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_vm_config::DEFINITION;
 use hafen_vm_definition::{ChainError, SnapshotState, VmDefinition};
 
-use super::{Hosts, PreparedChange, all_stored, stored};
+use super::{Hosts, PreparedChange, all_stored, refuse, stored};
 use crate::capacity::set_value;
 use crate::hypervisor::{DiskPath, IdentifyDisk, KeepsChains, RemoveDisk};
 use crate::pools::pool_of_volume;
@@ -70,6 +70,18 @@ struct Garbage {
 }
 
 impl PreparedChange {
+    /// Refuses the cluster's first change of layers while a host is away, because it may return with the previous release. After
+    /// that change all hosts are known to keep chains, since there is no downgrade.
+    pub(super) fn must_know_all_releases(&self) -> Result<(), Failure> {
+        match self.hosts.absent.first() {
+            Some(why) if all_stored(&self.base).all(|(_, vm)| vm.chain.generation == 0) => refuse(format!(
+                "before the cluster's first snapshot, disk move or restore in place, every host must show that it is upgraded, \
+                 but {why}. Start that host, or remove it from the cluster"
+            )),
+            _ => Ok(()),
+        }
+    }
+
     /// Sorts a VM's unused files into those to delete on `host`, and those to forget: they are gone, or are not the cluster's to
     /// delete. One that the VM still has open is in neither list.
     fn sort_unused(
@@ -232,9 +244,25 @@ fn needed_files(cib: &Cib, paths: &[String]) -> BTreeSet<String> {
 
 #[cfg(test)]
 mod tests {
-    use hafen_vm_definition::{ChainJobKind, NewSnapshot};
+    use hafen_vm_definition::{Chain, ChainJobKind, NewSnapshot};
 
     use super::*;
+
+    #[test]
+    fn only_the_first_change_of_layers_needs_every_host() {
+        let is_allowed = |generation, absent: &[&str]| {
+            let xml = "<domain type='kvm'><name>web</name><memory>65536</memory><devices/></domain>";
+            let chain = Chain { generation, ..Chain::default() };
+            let vm = VmDefinition::parse(xml).and_then(|vm| vm.with_chain(&chain)).expect("a domain");
+            let mut cib = Cib::new();
+            vm.add_to(&mut cib, &[(DEFINITION, vm.packed().as_str())]);
+            let hosts =
+                Hosts { absent: absent.iter().copied().map(str::to_owned).collect(), ..Hosts::default() };
+            PreparedChange::unchanged(cib, hosts).must_know_all_releases().is_ok()
+        };
+        assert!(!is_allowed(0, &["host2 is offline"]));
+        assert!(is_allowed(0, &[]) && is_allowed(1, &["host2 is offline"]));
+    }
 
     #[test]
     fn an_old_or_unfinished_snapshot_causes_a_warning_once_its_task_has_ended() {

@@ -74,7 +74,7 @@ fn is_newer(one: &VmDefinition, other: &VmDefinition) -> bool {
     one.uuid.is_some() && one.uuid == other.uuid && one.chain.generation > other.chain.generation
 }
 
-/// The folder in which a host keeps newer definitions, one file for each resource. It lasts until the host reboots.
+/// The folder in which a host keeps newer definitions, one file for each resource. It is in memory, and the daemon keeps a copy on disk.
 #[derive(Debug, Clone)]
 pub struct NewerDefinitions(PathBuf);
 
@@ -82,6 +82,41 @@ impl NewerDefinitions {
     #[must_use]
     pub fn in_run_dir(run_dir: &Path) -> Self {
         Self(run_dir.join(FOLDER))
+    }
+
+    /// The copy that outlasts a reboot.
+    #[must_use]
+    pub fn in_store_dir(store_dir: &Path) -> Self {
+        Self(store_dir.join(FOLDER))
+    }
+
+    /// Fills this folder from `saved` after a reboot. While it exists, a file that it lacks was deleted on purpose.
+    pub fn load(&self, saved: &Self) -> io::Result<()> {
+        if self.0.exists() || saved.vms().is_empty() {
+            return Ok(());
+        }
+        let partial = Self(self.0.with_extension("new"));
+        saved.copy_to(&partial)?;
+        fs::rename(&partial.0, &self.0)
+    }
+
+    /// Makes another folder equal to this one. It writes only what differs.
+    pub fn copy_to(&self, other: &Self) -> io::Result<()> {
+        hafen_sys::closed_folder(&other.0)?;
+        let vms = self.vms();
+        for vm in &vms {
+            let (bytes, path) = (fs::read(self.path(vm))?, other.path(vm));
+            if fs::read(&path).ok().as_ref() != Some(&bytes) {
+                hafen_sys::write_atomic(
+                    &path,
+                    &path.with_extension("new"),
+                    0o600,
+                    Fsync::FileAndFolder,
+                    &bytes,
+                )?;
+            }
+        }
+        other.vms().iter().filter(|vm| !vms.contains(vm)).try_for_each(|vm| fs::remove_file(other.path(vm)))
     }
 
     fn path(&self, vm: &str) -> PathBuf {
@@ -244,6 +279,26 @@ mod tests {
         assert_eq!((stored.chain.generation, stored.disks[0].source.as_str()), (6, "/two"));
         kept.note_configuration(&packed(&oldest), &PackedDefinitions::of(&restored)).expect("noted");
         assert!(kept.vms().is_empty());
+    }
+
+    #[test]
+    fn a_start_is_still_held_after_a_reboot_unless_the_file_was_deleted() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let saved = NewerDefinitions::in_store_dir(folder.path());
+        let boot = |name: &str| {
+            let kept = NewerDefinitions::in_run_dir(&folder.path().join(name));
+            kept.load(&saved).expect("loaded");
+            kept
+        };
+        let (first, old) = (boot("first"), web("a", 3, "/one"));
+        first.note_configuration(&packed(&web("a", 6, "/two")), &packed(&old)).expect("noted");
+        first.copy_to(&saved).expect("saved");
+        let second = boot("second");
+        assert!(second.refusal("web", &old).is_some());
+        fs::remove_file(second.path("web")).expect("deleted");
+        assert!(boot("second").vms().is_empty(), "a restart of the daemon");
+        second.copy_to(&saved).expect("saved");
+        assert!(boot("third").vms().is_empty());
     }
 
     #[test]

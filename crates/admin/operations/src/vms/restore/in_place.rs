@@ -266,6 +266,7 @@ impl Cluster {
             return refuse(format!("the backup {} has no disks. Restore it as a new VM", found.id));
         }
         self.must_all_keep_chains()?;
+        change.must_know_all_releases()?;
         let mut task = RestoreInPlace {
             vm: vm.clone(),
             definition: restored.with_name(&current.name).map_err(Failure::Machine)?,
