@@ -9,6 +9,7 @@ mod disk;
 mod download;
 mod grains;
 mod header;
+mod in_use;
 mod nbd;
 mod qemu;
 mod restored;

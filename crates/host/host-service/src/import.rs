@@ -200,7 +200,7 @@ fn locate(
 }
 
 /// Refuses a VM of VMware that has a lock beside its VMX file or beside a disk.
-fn must_be_off(path: &str, images: &[(String, ForeignImage)]) -> Result<(), Refusal> {
+pub(crate) fn must_be_off(path: &str, images: &[(String, ForeignImage)]) -> Result<(), Refusal> {
     for file in std::iter::once(path).chain(images.iter().map(|(_, image)| image.path.as_str())) {
         let Some((folder, name)) = file.rsplit_once('/') else { continue };
         // A disk's folder that cannot be read is reported when the disk is inspected.

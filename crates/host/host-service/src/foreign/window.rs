@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hafen_operations::hypervisor::{ForeignImage, ImageFault, ImageFormat};
-use rustix::fs::{OFlags, SeekFrom, seek};
+use rustix::fs::{Advice, AtFlags, OFlags, SeekFrom, StatxFlags, fadvise, seek, statx};
 use rustix::io::Errno;
 
 use super::{Outcome, header};
@@ -163,10 +163,18 @@ impl Window {
         if hafen_sys::is_byte_locked(&self.file, QEMU_WRITE_LOCK) {
             return Err(ImageFault::InUse);
         }
+        // An NFS client would answer from its cache for up to a minute.
+        let _ =
+            statx(&*self.file, "", AtFlags::EMPTY_PATH | AtFlags::STATX_FORCE_SYNC, StatxFlags::BASIC_STATS);
         if version(&self.file.metadata().map_err(unreadable)?) != self.version {
             return Err(ImageFault::Changed);
         }
         self.chunks.iter().try_for_each(Self::must_be_unchanged)
+    }
+
+    /// Makes the next reads come from the storage, which another host may have written.
+    pub(super) fn drop_cache(&self) -> io::Result<()> {
+        Ok(fadvise(&*self.file, 0, None, Advice::DontNeed)?)
     }
 
     pub(super) fn reader(&self) -> Reader<'_> {

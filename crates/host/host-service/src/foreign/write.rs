@@ -14,6 +14,7 @@ use hafen_vm_config::format_mib;
 use hafen_vm_definition::{DiskFormat, Layer};
 
 use super::disk::{DISK_BYTES_MAXIMUM, Disk, copy_data};
+use super::in_use::while_unused;
 use super::nbd::Export;
 use super::stream::{self, Hashed};
 use super::target::{Made, Target};
@@ -34,7 +35,8 @@ pub(crate) fn write(wanted: &NewFile, transfer: &Transfer) -> Result<Made, Strin
         }
         Content::Converted { source, format } => {
             let copy = |disk: &Disk| write_disk(Some(disk), *format, wanted, transfer);
-            (source.to_string(), with_disk(source, Some(&wanted.path), transfer, copy))
+            let write = || with_disk(source, Some(&wanted.path), transfer, copy);
+            (source.to_string(), while_unused(source, transfer, write))
         }
         Content::Exact { source, bytes } => {
             (source.to_string(), write_exact(source, *bytes, wanted, transfer))
