@@ -5,14 +5,16 @@
 
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom};
-use std::os::unix::fs::{FileExt, FileTypeExt};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::thread;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hafen_operations::hypervisor::PutVariables;
 use hafen_sys::ProcessIdentity;
 use hafen_vm_definition::firmware_folder;
+use rustix::thread::{Uid, set_thread_res_uid};
 
 use super::open_folder;
 use crate::libvirt::identity::DomainIdentity;
@@ -33,8 +35,22 @@ pub struct Flash {
 }
 
 impl Flash {
-    /// Reads a file or block device, raw or qcow2.
+    /// Reads a file or block device, raw or qcow2. On NFS with `root_squash`, it reads as the file's owner.
     pub fn read(path: &Path) -> io::Result<Self> {
+        let as_owner = || {
+            set_thread_res_uid(None, Uid::from_raw(fs::metadata(path)?.uid()), None)?;
+            Self::read_as_this_user(path)
+        };
+        match Self::read_as_this_user(path) {
+            // The change of user ends with that thread.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                thread::scope(|scope| scope.spawn(as_owner).join()).unwrap_or(Err(error))
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn read_as_this_user(path: &Path) -> io::Result<Self> {
         let kind = fs::metadata(path)?.file_type();
         if !kind.is_file() && !kind.is_block_device() {
             return Err(io::Error::other("it is neither a file nor a block device"));
@@ -136,9 +152,11 @@ fn take(path: &Path, qemu: ProcessIdentity) -> io::Result<Option<Flash>> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::{PermissionsExt, chown};
     use std::process::Command;
 
-    use hafen_test_support::require_program;
+    use hafen_test_support::{require_program, require_root};
+    use rustix::thread::{CapabilitySet, capabilities, set_capabilities};
 
     use super::*;
 
@@ -167,6 +185,25 @@ mod tests {
             assert!(converted(option).is_err(), "{option}");
         }
         assert!(Flash::read(folder.path()).is_err());
+    }
+
+    #[test]
+    fn a_file_that_root_may_not_read_is_read_as_its_owner() {
+        if !require_root() {
+            return;
+        }
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        fs::write(&file, [7; 64]).expect("written");
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).expect("private");
+        chown(&file, Some(64_055), None).expect("given away");
+        let squashed = || {
+            let mut sets = capabilities(None).expect("capabilities");
+            sets.effective.remove(CapabilitySet::DAC_OVERRIDE | CapabilitySet::DAC_READ_SEARCH);
+            set_capabilities(None, sets).expect("dropped");
+            assert_eq!(Flash::read(file.path()).expect("read").head, [7; 64]);
+            assert!(fs::read(&file).is_err());
+        };
+        thread::scope(|scope| scope.spawn(squashed).join()).expect("passed");
     }
 
     #[test]
