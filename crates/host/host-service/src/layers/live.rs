@@ -186,7 +186,7 @@ impl Live<'_> {
         self.commit(|vm| vm.with_snapshot_complete(&job.task, quiesced == Quiesced::Frozen))?;
         let warning = match quiesced {
             Quiesced::Failed(why) => Some(format!(
-                "the guest's file systems were not frozen ({why}), so the snapshot is like a disk after a power cut"
+                "the snapshot is like a disk after a power cut, since the guest's file systems were not frozen: {why}"
             )),
             Quiesced::Frozen | Quiesced::NoAgent => None,
         };

@@ -11,9 +11,11 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use hafen_health::guest::RunState;
 use hafen_sys::{CommandHooks, Deadline};
 
 use super::QEMU_URI;
+use super::client::liveness::{ERRORS_OF_AGENT, ERRORS_OF_SILENT_AGENT};
 use super::client::{Client, Domain};
 use super::identity::DomainIdentity;
 use super::recorded::RecordedDomain;
@@ -34,12 +36,18 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The guard thaws this many times, since a dead caller's freeze may still be on its way.
 const GUARD_THAWS: u32 = 3;
 
+const AGENT_SILENT: &str =
+    "the guest agent did not answer. Check that qemu-guest-agent is installed and has started";
+const AGENT_REFUSED: &str = "the guest agent refused. Check that qemu-guest-agent allows guest-fsfreeze-freeze, and read its log in the guest";
+const EARLIER_FREEZE: &str =
+    "the guest agent has not confirmed the thaw after an earlier freeze. Check that qemu-guest-agent runs";
+
 /// Whether the guest's file systems were frozen. Otherwise its disks were as after a power cut.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Quiesced {
     Frozen,
     NoAgent,
-    /// With the error.
+    /// With the cause, and the next step if there is one.
     Failed(String),
 }
 
@@ -50,6 +58,11 @@ fn ask(client: &mut Client, domain: &Domain, command: &str, seconds: u32) -> Res
 
 fn thaw(client: &mut Client, domain: &Domain) -> Result<String, CallError> {
     ask(client, domain, "guest-fsfreeze-thaw", THAW_SECONDS)
+}
+
+/// Whether the error is the agent's own reply. The command is then over, unlike after a timeout.
+fn is_from_agent(error: &CallError) -> bool {
+    matches!(error, CallError::Refused { code, .. } if ERRORS_OF_AGENT.contains(code))
 }
 
 /// Returns the number of file systems in the agent's reply.
@@ -84,13 +97,28 @@ fn outlast_guard(
 fn connect_and_thaw(identity: &DomainIdentity) -> Result<(), CallError> {
     let mut client = Client::open(QEMU_URI, Deadline::after(SYNC_TIME))?;
     let domain = client.find(identity)?.ok_or(CallError::Silent)?;
-    thaw(&mut client, &domain).map(drop)
+    let thawed = thaw(&mut client, &domain);
+    confirm_thaw(thawed, || ask(&mut client, &domain, "guest-fsfreeze-status", THAW_SECONDS))
+}
+
+/// A thaw that the agent refuses counts as done if the agent reports that nothing is frozen.
+fn confirm_thaw(
+    thawed: Result<String, CallError>,
+    status: impl FnOnce() -> Result<String, CallError>,
+) -> Result<(), CallError> {
+    let is_thawed = |reply: String| {
+        serde_json::from_str::<serde_json::Value>(&reply).is_ok_and(|reply| reply["return"] == "thawed")
+    };
+    match thawed {
+        Err(error) if is_from_agent(&error) && status().is_ok_and(is_thawed) => Ok(()),
+        other => other.map(drop),
+    }
 }
 
 /// Returns the guard's input. A byte on it dismisses the guard.
 fn start_guard(identity: &DomainIdentity) -> io::Result<ChildStdin> {
     let lock = guard_lock(&identity.name, Deadline::after(SYNC_TIME))?;
-    let lock = lock.ok_or_else(|| io::Error::other("an earlier freeze has not ended"))?;
+    let lock = lock.ok_or_else(|| io::Error::other(EARLIER_FREEZE))?;
     let mut command = Command::new("/proc/self/exe");
     command.arg0("hafen").arg("hypervisor").env_clear().env(GUARD_VARIABLE, serde_json::to_string(identity)?);
     command.stdin(Stdio::piped()).stdout(lock).stderr(Stdio::null());
@@ -107,11 +135,8 @@ pub fn while_frozen<T>(
     act: impl FnOnce(&mut Client) -> T,
 ) -> (T, Quiesced) {
     let identity = DomainIdentity { name: domain.name.clone(), uuid: Some(domain.uuid) };
-    let can_freeze = |recorded: RecordedDomain| {
-        recorded.has_agent && recorded.state == hafen_health::guest::RunState::Running
-    };
-    if !RecordedDomain::read(&identity, None).is_some_and(can_freeze) {
-        return (act(client), Quiesced::NoAgent);
+    if let Some(quiesced) = obstacle(&RecordedDomain::read(&identity, None).unwrap_or_default()) {
+        return (act(client), quiesced);
     }
     let mut guard = match start_guard(&identity) {
         Ok(guard) => guard,
@@ -119,19 +144,48 @@ pub fn while_frozen<T>(
     };
     let frozen = ask(client, domain, "guest-fsfreeze-freeze", FREEZE_SECONDS);
     let value = act(client);
-    let quiesced = match (frozen, thaw(client, domain)) {
-        (Ok(frozen), Ok(thawed)) => {
-            // A guard that has ended needs no dismissal.
-            let _ = guard.write_all(b"\n");
-            match (file_systems(&frozen), file_systems(&thawed)) {
-                (Some(1..), Some(0)) => Quiesced::Failed("they were thawed too early".to_owned()),
-                _ => Quiesced::Frozen,
-            }
+    let thawed = thaw(client, domain);
+    if is_surely_thawed(&frozen, &thawed) {
+        // A guard that has ended needs no dismissal.
+        let _ = guard.write_all(b"\n");
+    }
+    (value, outcome(frozen, thawed))
+}
+
+/// Returns why a guest cannot be asked to freeze.
+fn obstacle(recorded: &RecordedDomain) -> Option<Quiesced> {
+    if !recorded.has_agent_channel {
+        Some(Quiesced::NoAgent)
+    } else if recorded.state != RunState::Running {
+        Some(Quiesced::Failed("the VM is paused".to_owned()))
+    } else {
+        (!recorded.has_agent).then(|| Quiesced::Failed(AGENT_SILENT.to_owned()))
+    }
+}
+
+/// Whether the guard has nothing left to do. An agent that refuses a freeze leaves nothing frozen, and one without that command
+/// refuses the thaw too. A freeze that has timed out may still take effect.
+fn is_surely_thawed(frozen: &Result<String, CallError>, thawed: &Result<String, CallError>) -> bool {
+    match (frozen, thawed) {
+        (Ok(_), _) => thawed.is_ok(),
+        (Err(freeze), Ok(_)) => is_from_agent(freeze),
+        (Err(freeze), Err(thaw)) => is_from_agent(freeze) && is_from_agent(thaw),
+    }
+}
+
+fn outcome(frozen: Result<String, CallError>, thawed: Result<String, CallError>) -> Quiesced {
+    Quiesced::Failed(match (frozen, thawed) {
+        (Ok(frozen), Ok(thawed)) => match (file_systems(&frozen), file_systems(&thawed)) {
+            (Some(1..), Some(0)) => "they were thawed too early".to_owned(),
+            _ => return Quiesced::Frozen,
+        },
+        (Err(error), _) if is_from_agent(&error) => AGENT_REFUSED.to_owned(),
+        (Err(CallError::Refused { code, .. }), _) if ERRORS_OF_SILENT_AGENT.contains(&code) => {
+            AGENT_SILENT.to_owned()
         }
-        // A freeze that has timed out may still take effect. Windows fails a thaw if it has ended the freeze by itself.
-        (Err(error), _) | (_, Err(error)) => Quiesced::Failed(error.to_string()),
-    };
-    (value, quiesced)
+        // Windows fails a thaw if it has ended the freeze by itself.
+        (Err(error), _) | (_, Err(error)) => error.to_string(),
+    })
 }
 
 /// The guard's work. `identity` is the value of [`GUARD_VARIABLE`].
@@ -190,6 +244,46 @@ mod tests {
         assert_eq!(attempts(io::empty(), LONG, false), 0, "the VM has restarted");
         let (_caller, input) = UnixStream::pair().expect("a pair");
         assert_eq!(attempts(input, Duration::ZERO, true), 2 + GUARD_THAWS);
+    }
+
+    /// Returns a reply of the agent for the code 0, and otherwise libvirt's error.
+    fn reply(code: u32) -> Result<String, CallError> {
+        if code == 0 {
+            Ok(r#"{"return":1}"#.to_owned())
+        } else {
+            Err(CallError::Refused { code, text: "raw".to_owned() })
+        }
+    }
+
+    #[test]
+    fn the_guard_is_dismissed_only_if_nothing_can_be_frozen() {
+        let is_dismissed = |(freeze, thaw)| is_surely_thawed(&reply(freeze), &reply(thaw));
+        assert_eq!([(0, 0), (1, 0), (1, 1), (113, 113)].map(is_dismissed), [true; 4]);
+        assert_eq!([(0, 1), (0, 86), (86, 0), (86, 1), (112, 0), (1, 86)].map(is_dismissed), [false; 6]);
+        assert!(!is_surely_thawed(&Err(CallError::Silent), &reply(0)));
+    }
+
+    #[test]
+    fn a_refused_thaw_counts_only_if_the_agent_reports_thawed() {
+        let counts = |code, status: &str| {
+            confirm_thaw(reply(code), || Ok(format!(r#"{{"return":"{status}"}}"#))).is_ok()
+        };
+        assert_eq!([counts(1, "thawed"), counts(1, "frozen"), counts(86, "thawed")], [true, false, false]);
+        assert!(confirm_thaw(reply(1), || reply(1)).is_err());
+    }
+
+    #[test]
+    fn a_guest_that_was_not_frozen_has_a_cause() {
+        let failed = |why: &str| Quiesced::Failed(why.to_owned());
+        assert_eq!(outcome(reply(0), reply(0)), Quiesced::Frozen);
+        assert_eq!(outcome(reply(1), reply(1)), failed(AGENT_REFUSED));
+        assert_eq!(outcome(reply(86), reply(0)), failed(AGENT_SILENT));
+        let mut recorded = RecordedDomain::default();
+        assert_eq!(obstacle(&recorded), Some(Quiesced::NoAgent));
+        (recorded.state, recorded.has_agent_channel) = (RunState::Running, true);
+        assert_eq!(obstacle(&recorded), Some(failed(AGENT_SILENT)));
+        recorded.has_agent = true;
+        assert_eq!(obstacle(&recorded), None);
     }
 
     #[test]

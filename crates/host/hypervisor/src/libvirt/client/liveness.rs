@@ -27,8 +27,8 @@ const CRASH_KERNEL_LOADED: (u32, u32) = (8, 1);
 const PAUSED_BY_WATCHDOG: (u32, u32) = (3, 6);
 
 /// Before libvirt 11.2, an error that the agent has sent has the first of these codes.
-const ERRORS_OF_AGENT: [u32; 2] = [1, 113];
-const ERRORS_OF_SILENT_AGENT: [u32; 2] = [86, 112];
+pub(crate) const ERRORS_OF_AGENT: [u32; 2] = [1, 113];
+pub(crate) const ERRORS_OF_SILENT_AGENT: [u32; 2] = [86, 112];
 /// Another client has used the agent for all of the time that libvirt waits.
 const ERROR_BUSY: u32 = 68;
 
