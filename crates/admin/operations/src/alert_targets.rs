@@ -310,7 +310,7 @@ impl Target {
     pub fn new(name: &str, transport: AlertTransport) -> Result<Self, String> {
         if !is_name(name) || !is_word(name, "-_.") || name.len() > NAME_BYTES_MAXIMUM {
             return Err(format!(
-                "{name:?} is not a valid name: use up to {NAME_BYTES_MAXIMUM} letters, digits, - and _, beginning with a letter"
+                "{name:?} is not a valid name: use up to {NAME_BYTES_MAXIMUM} letters (a-z, A-Z), digits, - and _, beginning with a letter"
             ));
         }
         transport.check()?;

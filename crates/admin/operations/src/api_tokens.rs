@@ -63,7 +63,7 @@ pub fn check_token(cib: &Cib, token: &ApiToken) -> Result<(), Failure> {
     let mut names = [&token.name].into_iter().chain(prefix).chain(&grant.pools).chain(&grant.bridges);
     if let Some(name) = names.find(|name| !is_name(name)) {
         return Err(Failure::Machine(format!(
-            "{name:?} is not a valid name. Use up to {NAME_BYTES_MAXIMUM} letters, digits, '-', '_' and '.', and begin with a letter or digit"
+            "{name:?} is not a valid name. Use up to {NAME_BYTES_MAXIMUM} letters (a-z, A-Z), digits, '-', '_' and '.', and begin with a letter or digit"
         )));
     }
     if grant.pools.len().max(grant.bridges.len()) > GRANTED_MAXIMUM {

@@ -65,7 +65,7 @@ fn pairs<'n>(all: impl IntoIterator<Item = (&'n str, Option<String>)>) -> Values
 fn check_values(name: &str, values: &Values) -> Result<(), String> {
     if check_name(name).is_err() {
         return Err(format!(
-            "{name:?} is not a valid name. Use letters, digits, - and _, and begin with a letter"
+            "{name:?} is not a valid name. Use letters (a-z, A-Z), digits, - and _, and begin with a letter"
         ));
     }
     match values

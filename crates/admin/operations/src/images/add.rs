@@ -78,7 +78,7 @@ fn must_be_free(cib: &Cib, name: &str) -> Result<(), Failure> {
     let taken = records(cib);
     Err(Failure::Machine(if !is_name {
         format!(
-            "{name:?} is not a valid name. Use up to {NAME_BYTES_MAXIMUM} letters, digits, '-', '_' and '.', and begin with a letter or digit"
+            "{name:?} is not a valid name. Use up to {NAME_BYTES_MAXIMUM} letters (a-z, A-Z), digits, '-', '_' and '.', and begin with a letter or digit"
         )
     } else if taken.contains_key(name) {
         format!("the image {name} exists already. Choose another name, or remove that image")

@@ -21,7 +21,8 @@ const DAY_SECONDS: u64 = 24 * 3600;
 
 impl From<ChainError> for Failure {
     fn from(error: ChainError) -> Self {
-        Self::Machine(error.to_string())
+        let letters = if matches!(error, ChainError::Name(_)) { ". The letters are a-z and A-Z" } else { "" };
+        Self::Machine(format!("{error}{letters}"))
     }
 }
 
@@ -247,6 +248,11 @@ mod tests {
     use hafen_vm_definition::{Chain, ChainJobKind, NewSnapshot};
 
     use super::*;
+
+    #[test]
+    fn a_refused_name_says_which_letters_are_allowed() {
+        assert!(Failure::from(ChainError::Name("Änderung".to_owned())).to_string().contains("a-z"));
+    }
 
     #[test]
     fn only_the_first_change_of_layers_needs_every_host() {

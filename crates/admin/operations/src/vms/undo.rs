@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use hafen_api::Edit;
 use hafen_cib::Cib;
-use hafen_vm_config::{DEFINITION, chain_guard};
+use hafen_vm_config::DEFINITION;
+use hafen_vm_config::chain_guard::{self, OldChain};
 use hafen_vm_definition::{Disk, PathRole, Requirement, VmDefinition};
 
 use super::{PreparedChange, all_stored, refuse};
@@ -52,7 +53,22 @@ fn redefined(before: &Cib, after: &Cib) -> Vec<Redefined> {
 
 /// Refuses a change that the coordinator would refuse for an old chain of layers, before the user is asked to confirm it.
 pub(crate) fn refuse_old_chains(before: &Cib, after: &Cib) -> Result<(), Failure> {
-    chain_guard::check(before, after).or_else(|old| refuse(format!("{old}. {}", old.hint())))
+    chain_guard::check(before, after).or_else(|old| refuse(old_chain_text(&old)))
+}
+
+/// Words the refusal for an undo, a load and an edit alike.
+fn old_chain_text(old: &OldChain) -> String {
+    let cause = match old {
+        OldChain::Earlier(vm) => format!(
+            "this would take {vm} back to the disks that it had before a snapshot, a move or a restore, so it would lose its latest writes"
+        ),
+        OldChain::Changed(_) => old.to_string(),
+        OldChain::Removed(_) => return format!("{old}. {}", old.hint()),
+    };
+    format!(
+        "{cause}. Use `hafen vm snapshot revert` to go back to a snapshot, `hafen vm snapshot delete` to remove one, \
+         or `hafen vm edit` to change the hardware"
+    )
 }
 
 /// Returns a warning for each VM that keeps a definition, but with other disks. No host is asked.
@@ -204,6 +220,18 @@ mod tests {
     use super::*;
     use crate::hypervisor::{HypervisorFacts, ReportedVm, Session};
     use crate::vms::hosts::{Host, Hosts};
+
+    #[test]
+    fn the_refusal_of_an_old_chain_names_the_snapshot_commands() {
+        for old in [OldChain::Earlier("web".into()), OldChain::Changed("web".into())] {
+            let text = old_chain_text(&old);
+            assert!(
+                ["web", "snapshot revert", "snapshot delete"].iter().all(|part| text.contains(part)),
+                "{text}"
+            );
+            assert!(!text.contains("meta attribute"), "{text}");
+        }
+    }
 
     fn domain(name: &str, disks: &[&str]) -> VmDefinition {
         let disk = |(letter, path): (char, &&str)| {
