@@ -45,6 +45,9 @@ The web console has a tour. Or try, in another terminal (as root):
   hafen node standby host1            empty a host; back with: hafen node online host1
   hafen lab cut host3                 cut a host off; undo it with: hafen lab heal
   hafen events --follow               what happens, and why
+  hafen lab exec host1 -- hafen check   check and site act on the machine that they run on
+  hafen lab exec host1 -- hafen site show
+  hafen backup target add demo BACKUPS --no-mount-check
 Ctrl-C ends the lab and removes everything of it.
 ";
 
@@ -165,11 +168,16 @@ fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
 /// Returns the hints, with a shell alias if `hafen` is not in `PATH`. The commands get `--lab` if they could otherwise
 /// reach another cluster.
 fn hints(layout: &Layout) -> String {
-    let mut hints = HINTS.to_owned();
+    let backups = layout.shared().join("backups");
+    let mut hints =
+        HINTS.replace("BACKUPS", &shlex::try_quote(&backups.to_string_lossy()).unwrap_or_default());
     if target::has_own_cluster() || layout.root() != Path::new(FOLDER_DEFAULT) {
         let folder = layout.root().to_string_lossy();
         let folder = shlex::try_quote(&folder).unwrap_or_default();
-        hints = hints.replace("hafen ", &format!("hafen --lab {folder} "));
+        // A command inside a host needs no `--lab`.
+        for before in ["  ", ": "] {
+            hints = hints.replace(&format!("{before}hafen "), &format!("{before}hafen --lab {folder} "));
+        }
         hints += "Give --lab with every command, also those in the status above: without it, they do not address the demo.\n";
     }
     let own = super::product().unwrap_or_default();
@@ -226,4 +234,16 @@ fn status_screen(lab: &Lab) -> String {
         text += &(line + "\n");
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hints_address_the_demo() {
+        let hints = hints(&Layout::chosen(Some(Path::new("/tmp/other"))));
+        assert!(hints.contains("  hafen --lab /tmp/other lab exec host1 -- hafen check "), "{hints}");
+        assert!(hints.contains("target add demo /tmp/other/shared/backups "), "{hints}");
+    }
 }
