@@ -14,15 +14,16 @@ use crate::hand_over::NotInstalled;
 pub(crate) const TABLE: &str = "\
 Exit statuses:
   0   done
-  1   a scenario or check failed
+  1   a scenario or check failed, or a task was cancelled
   64  the command line is wrong
   65  the input (a CIB, a date, a name) is wrong
   66  an input file cannot be read
   69  no daemon or lab answers
-  70  an error within hafen
+  70  an error within hafen, or a task failed for another reason
   75  refused or unfinished for now (no quorum, no answer in time): try again
   77  not permitted";
 
+const CANCELLED: u8 = 1;
 const USAGE: u8 = 64;
 const DATA: u8 = 65;
 const NO_INPUT: u8 = 66;
@@ -188,7 +189,8 @@ fn of_task(cause: FailureCause) -> u8 {
         FailureCause::Invalid | FailureCause::NotFound => DATA,
         FailureCause::Conflict | FailureCause::Unavailable => TEMPORARY,
         FailureCause::Permission => NO_PERMISSION,
-        FailureCause::Cancelled | FailureCause::Other => SOFTWARE,
+        FailureCause::Cancelled => CANCELLED,
+        FailureCause::Other => SOFTWARE,
     }
 }
 
@@ -214,6 +216,12 @@ pub fn of_client(error: &ClientError) -> u8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cancelled_task_is_not_an_internal_error() {
+        let status = |cause| status_of(&Failure::Task { cause, message: String::new() }.into(), |_| None);
+        assert_eq!([FailureCause::Cancelled, FailureCause::Other].map(status), [1, 70]);
+    }
 
     #[test]
     fn a_cause_is_printed_once() {

@@ -11,7 +11,7 @@ use hafen_operations::tasks::{OnConflict, Task, TaskId, Until};
 use hafen_operations::{Cluster, Failure};
 
 pub(super) use self::listings::{age, show};
-use super::editing::{self, confirm_or_decline, guard_settings};
+use super::editing::{self, confirm_data_loss, confirm_or_decline, guard_settings};
 use super::task::follow;
 use crate::arguments::ConnectionOptions;
 use crate::arguments::backup::{BackupCommand, BackupRun, BackupTask, Confirmation};
@@ -94,7 +94,7 @@ fn confirmed(confirmation: &Confirmation, asks: bool) -> Result<bool, Failure> {
 fn carry_out(
     cluster: &mut Cluster,
     lines: &[String],
-    asks: bool,
+    destroys_data: bool,
     how: &BackupTask,
     submit: impl FnOnce(&mut Cluster) -> Result<Vec<Task>, Failure>,
 ) -> anyhow::Result<()> {
@@ -105,8 +105,11 @@ fn carry_out(
             outln!("{line}");
         }
     }
-    if !confirmed(&how.confirmation, asks)? {
+    if !confirmed(&how.confirmation, false)? {
         return Ok(());
+    }
+    if destroys_data {
+        confirm_data_loss(how.confirmation.assume_yes.yes, "Go on?")?;
     }
     let ids: Vec<TaskId> = submit(cluster)?.iter().map(|task| task.id).collect();
     let followed = follow(cluster, &ids, &how.follow, Until::Ended);

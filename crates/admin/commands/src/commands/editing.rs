@@ -23,6 +23,23 @@ pub(super) fn confirm_or_decline(yes: bool, question: &str) -> Result<(), Failur
     if yes || !at_terminal() || ask_yes_no(question) { Ok(()) } else { Err(Failure::Declined) }
 }
 
+/// Asks before a change that destroys data for good. Without a terminal, only `yes` lets it go on.
+pub(super) fn confirm_data_loss(yes: bool, question: &str) -> Result<(), Failure> {
+    require_yes_or_terminal(yes, at_terminal())?;
+    confirm_or_decline(yes, question)
+}
+
+fn require_yes_or_terminal(yes: bool, has_terminal: bool) -> Result<(), Failure> {
+    if yes || has_terminal {
+        return Ok(());
+    }
+    let text = "nothing was changed: this destroys data for good, and there is no terminal to confirm it. Add --yes to go on";
+    Err(Failure::Machine(text.to_owned()))
+}
+
+/// [`confirm_or_decline`] or [`confirm_data_loss`].
+pub(super) type Confirm = fn(bool, &str) -> Result<(), Failure>;
+
 /// Prints the daemon's note on the last change, if there is one.
 pub(super) fn print_note(cluster: &mut Cluster) {
     if let Some(note) = cluster.take_note() {
@@ -60,4 +77,17 @@ pub(super) fn guarded(
         other => other,
     })?;
     Ok(cluster.take_note())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_script_destroys_data_only_with_yes() {
+        let refusal = require_yes_or_terminal(false, false).expect_err("nobody has confirmed it");
+        assert!(refusal.to_string().contains("--yes"), "{refusal}");
+        assert!(require_yes_or_terminal(true, false).is_ok());
+        assert!(require_yes_or_terminal(false, true).is_ok());
+    }
 }

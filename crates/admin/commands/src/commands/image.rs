@@ -10,7 +10,7 @@ use hafen_operations::{Cluster, Failure};
 use hafen_vm_config::format_mib;
 use serde_json::json;
 
-use super::editing::{self, confirm_or_decline, guard_settings};
+use super::editing::{self, Confirm, confirm_data_loss, confirm_or_decline, guard_settings};
 use super::table::fitted;
 use super::task::follow;
 use crate::arguments::{ConnectionOptions, ImageChange, ImageCommand, NewImage};
@@ -25,13 +25,15 @@ pub(super) fn run(command: ImageCommand, connection: &ConnectionOptions) -> anyh
         ImageCommand::Add(new) => {
             let (spec, mut cluster) = (spec(&new)?, connect(format!("image add {}", new.name))?);
             let prepared = cluster.prepare_image(&spec)?;
-            carry_out(&mut cluster, &prepared.lines, &new.how, |cluster| cluster.submit_image(&prepared))?;
+            carry_out(&mut cluster, &prepared.lines, &new.how, confirm_or_decline, |cluster| {
+                cluster.submit_image(&prepared)
+            })?;
         }
         ImageCommand::List { json } => list(&mut Cluster::of_daemon(target::connect(connection)?), json)?,
         ImageCommand::Remove { name, how } => {
             let mut cluster = connect(format!("image remove {name}"))?;
             let prepared = cluster.prepare_image_removal(&name)?;
-            carry_out(&mut cluster, &prepared.lines, &how, |cluster| {
+            carry_out(&mut cluster, &prepared.lines, &how, confirm_data_loss, |cluster| {
                 cluster.submit_image_removal(&prepared)
             })?;
         }
@@ -60,6 +62,7 @@ fn carry_out(
     cluster: &mut Cluster,
     lines: &[String],
     how: &ImageChange,
+    confirm: Confirm,
     submit: impl FnOnce(&mut Cluster) -> Result<Task, Failure>,
 ) -> anyhow::Result<()> {
     lines.iter().for_each(|line| outln!("{}", printable(line)));
@@ -67,7 +70,7 @@ fn carry_out(
         outln!("Nothing was changed (--dry-run).");
         return Ok(());
     }
-    confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+    confirm(how.assume_yes.yes, "Go on?")?;
     let task = submit(cluster)?;
     if follow(cluster, &[task.id], &how.follow, Until::Ended)?.iter().all(|task| task.state.is_ended()) {
         outln!("Done.");

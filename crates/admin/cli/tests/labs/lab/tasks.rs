@@ -147,7 +147,7 @@ fn ctrl_c_asks(lab: &Lab, running: TaskId) {
             terminal.until("the question", |text, _| text.matches("keep waiting (Enter)?").count() == round);
             terminal.press(keys);
         }
-        let status = if id == running { "[130]" } else { "[70]" };
+        let status = if id == running { "[130]" } else { "[1]" };
         terminal.until("the end", |text, _| text.contains(end) && text.contains(status));
     }
 }

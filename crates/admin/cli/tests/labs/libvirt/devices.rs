@@ -37,7 +37,7 @@ fn a_deleted_disk_does_not_come_back(fixture: &Fixture) {
         "hafen vm disk add other 1M && hafen vm disk remove other vdb && hafen config undo --yes",
     );
     fixture.expect_output("host1", "hafen vm disk set other vda --bus sata --dry-run", "vda becomes sd");
-    fixture.run("host1", "hafen vm disk remove other vdb --delete");
+    fixture.run("host1", "hafen vm disk remove other vdb --delete --yes");
     fixture.refuses("host1", "hafen config undo --yes", 65, &["other-disk2.img is missing"]);
     fixture.expect_output("host1", "hafen vm disk add other 1M && hafen config undo --yes", "is kept");
 }
@@ -130,7 +130,10 @@ pub(crate) fn follow_the_vm_until_they_are_removed() -> Option<()> {
     fixture
         .run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");
     a_difference_is_reported_after_a_migration(&fixture, first, second);
-    fixture.run(first, &format!("hafen vm disk remove vm1 vdc --delete && test ! -e {shared}/vm1-disk3.img"));
+    fixture.run(
+        first,
+        &format!("hafen vm disk remove vm1 vdc --delete --yes && test ! -e {shared}/vm1-disk3.img"),
+    );
     fixture.guest_sees(1, &format!("vda vdb {MAC}"));
     fixture.expect_output(first, "hafen vm disk set vm1 vdb --discard on", "from the next start");
     fixture.expect_output(first, "hafen status; true", "turn discard on for vdb");

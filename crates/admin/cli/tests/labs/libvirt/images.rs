@@ -68,7 +68,9 @@ pub(crate) fn from_add_to_remove() -> Option<()> {
     run(&format!("qemu-img create -q -f qcow2 -b {shared}/hafen-image-cd.img -F raw {shared}/top.qcow2"));
     run(&format!("hafen vm cd set web --eject && hafen vm disk add web {shared}/top.qcow2"));
     fixture.refuses("host1", "hafen image remove cd", 65, &["in use by web, as a backing file"]);
-    run("hafen vm delete web --delete-disks && hafen image remove cd && hafen image remove base");
+    run("hafen vm delete web --delete-disks");
+    fixture.refuses("host1", "hafen image remove cd", 65, &["--yes"]);
+    run("hafen image remove cd --yes && hafen image remove base --yes");
     assert_eq!((files(), run("hafen image list --json")), (String::new(), "[]".to_owned()));
 
     // A host on which a pool is not mounted has a folder of its own there.

@@ -66,6 +66,7 @@ fn a_backup_is_tested_and_restored_beside_its_original_and_in_place() {
     assert_eq!((files(&writer, 0), test_hosts(&writer)), (vec!["vm1-disk1.img".to_owned()], Vec::new()));
 
     fails(&writer, "backup restore vm1", "--as NAME");
+    fails(&writer, "backup restore vm1 --in-place", "Add --yes");
     writer.hafen("backup restore vm1 --as copy");
     assert_eq!(writer.blocks_in(&format!("{pool}/copy-disk1.img"), "raw"), block);
     assert!(uuid_of(&writer, "copy") != uuid && !writer.hafen("vm show copy").contains("vm1"));
@@ -73,7 +74,7 @@ fn a_backup_is_tested_and_restored_beside_its_original_and_in_place() {
 
     let acked = writer.acked();
     writer.goes_back(block..=block, || {
-        let output = writer.hafen("backup restore vm1 --in-place");
+        let output = writer.hafen("backup restore vm1 --in-place --yes");
         assert!(output.contains(&format!("are kept: {pool}/vm1-disk1.img")), "{output}");
     });
     writer.check();
@@ -97,12 +98,12 @@ fn full_a_restore_in_place_replaces_snapshots_and_the_tpm_or_changes_nothing() {
     let largest = writer.shell(&format!("ls -S $(find {repository}/data -type f) | head -n 1"));
     let largest = largest.trim();
     writer.shell(&format!("mv {largest} {repository}/hidden"));
-    fails(&writer, "backup restore vm1 --in-place --delete-replaced", "All that vm1 has written");
+    fails(&writer, "backup restore vm1 --in-place --delete-replaced --yes", "All that vm1 has written");
     assert_eq!((files(&writer, 0), writer.boots()), (before.clone(), 1));
 
     writer.shell(&format!("mv {repository}/hidden {largest}"));
     writer.goes_back(block..=block, || {
-        let output = writer.hafen("backup restore vm1 --in-place --delete-replaced");
+        let output = writer.hafen("backup restore vm1 --in-place --delete-replaced --yes");
         assert!(output.contains("loses its snapshots: later"), "{output}");
     });
     writer.check();

@@ -47,12 +47,12 @@ fn while_it_runs(w: &Writer) {
     take(w, "c");
     bad_input_changes_nothing(w);
     w.migrate();
-    w.hafen("vm snapshot delete vm1 a");
+    w.hafen("vm snapshot delete vm1 a --yes");
     w.check();
     assert_eq!((snapshots(w), w.boots()), (vec!["b".to_owned(), "c".to_owned()], 1));
 
     let cards = w.hafen("vm show vm1").matches("<interface").count();
-    w.goes_back(block..=block, || drop(w.hafen("vm snapshot revert vm1 b")));
+    w.goes_back(block..=block, || drop(w.hafen("vm snapshot revert vm1 b --yes")));
     w.check();
     assert_eq!(
         (snapshots(w), w.hafen("vm show vm1").matches("<interface").count()),
@@ -60,7 +60,7 @@ fn while_it_runs(w: &Writer) {
     );
 
     w.hafen("crm_resource --wait");
-    w.hafen("vm snapshot delete vm1 b");
+    w.hafen("vm snapshot delete vm1 b --yes");
     w.check();
     assert_eq!((snapshots(w).len(), files_in(w, 0)), (0, 2));
 
@@ -77,7 +77,7 @@ fn while_it_is_off(w: &Writer) {
     take(w, "e");
     w.hafen("vm stop vm1 --wait");
     for command in ["create vm1 f", "delete vm1 d", "revert vm1 f", "delete vm1 f", "delete vm1 e"] {
-        w.hafen(&format!("vm snapshot {command}"));
+        w.hafen(&format!("vm snapshot {command} --yes"));
     }
     w.hafen(&format!("vm disk move vm1 vdb {}", w.pool(1)));
     assert_eq!((snapshots(w).len(), files_in(w, 0), files_in(w, 1)), (0, 0, 2));
@@ -100,7 +100,7 @@ fn full_a_guest_resumes_with_its_leases_after_a_pivot() {
     let commands = [
         format!("disk move vm1 vda {}", w.pool(1)),
         "snapshot create vm1 a".to_owned(),
-        "snapshot delete vm1 a".to_owned(),
+        "snapshot delete vm1 a --yes".to_owned(),
     ];
     for command in commands {
         w.hafen(&format!("vm {command}"));
@@ -130,15 +130,15 @@ fn full_a_revert_brings_the_tpm_back() {
     w.hafen("vm snapshot create vm1 a");
     w.shell(&format!("echo changed | dd of={}/vm1-tpm.img conv=notrunc", w.pool(0)));
     assert_ne!(state(), saved);
-    w.hafen("vm snapshot revert vm1 a");
+    w.hafen("vm snapshot revert vm1 a --yes");
     assert_eq!(state(), saved);
     w.hafen("vm start vm1 --wait");
     let block = take(&w, "b");
-    w.goes_back(block..=block, || drop(w.hafen("vm snapshot revert vm1 b")));
+    w.goes_back(block..=block, || drop(w.hafen("vm snapshot revert vm1 b --yes")));
     w.hafen("crm_resource --wait");
     w.migrate();
-    w.hafen("vm snapshot delete vm1 a");
-    w.hafen("vm snapshot delete vm1 b");
+    w.hafen("vm snapshot delete vm1 a --yes");
+    w.hafen("vm snapshot delete vm1 b --yes");
     w.check();
     assert_eq!(files_in(&w, 0), 2);
 }

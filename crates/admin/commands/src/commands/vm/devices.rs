@@ -1,12 +1,14 @@
 //! `hafen vm disk`, `hafen vm nic`, `hafen vm cd` and `hafen vm tpm`.
 
-use hafen_operations::{CardListing, DeviceSpec, DiskSpec, DriveListing, Pending, Storage, TpmChange};
+use hafen_operations::{
+    CardListing, Cluster, DeviceSpec, DiskSpec, DriveListing, Pending, Storage, TpmChange,
+};
 use hafen_vm_config::format_mib;
 use hafen_vm_definition::{CardChange, DriveChange, DriveKind};
 
 use super::cluster_of;
 use super::create::{absolute_disk, cd_source, storage};
-use super::lifecycle::{absolute, change};
+use super::lifecycle::{absolute, change, destructive_change};
 use crate::arguments::vm::devices::{
     CdCommand, DeviceCommand, DeviceList, DiskCommand, DiskImport, NicCommand, NicSet, TpmCommand,
 };
@@ -41,7 +43,12 @@ fn apply(
     how: &PreviewOptions,
     connection: &ConnectionOptions,
 ) -> anyhow::Result<()> {
-    change(vm, verb, how, connection, |cluster| cluster.prepare_device_change(vm, spec, how.restrict))
+    let prepare = |cluster: &mut Cluster| cluster.prepare_device_change(vm, spec, how.restrict);
+    if matches!(spec, DeviceSpec::RemoveDrive { deletes: true, .. }) {
+        destructive_change(vm, verb, how, connection, prepare)
+    } else {
+        change(vm, verb, how, connection, prepare)
+    }
 }
 
 fn disk(command: DiskCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {

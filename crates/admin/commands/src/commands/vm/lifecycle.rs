@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::Context;
 use hafen_operations::power::PowerAction;
 use hafen_operations::tasks::{LogLevel, TaskId, Until};
-use hafen_operations::{Cluster, Failure, Import, PreparedChange, RenameVm, Resize};
+use hafen_operations::{Cluster, Failure, Import, PreparedChange, RenameVm, Resize, backups, snapshots_of};
 use hafen_terminal::guard::{self, ask_yes_no, at_terminal};
 use hafen_vm_definition::{Hypervisor, VmDefinition};
 
@@ -16,7 +16,7 @@ use super::{cluster_of, create, labels};
 use crate::arguments::vm::LifecycleCommand;
 use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
 use crate::commands::alarm::utc;
-use crate::commands::editing::{self, confirm_or_decline, guard_settings};
+use crate::commands::editing::{self, Confirm, confirm_data_loss, confirm_or_decline, guard_settings};
 use crate::commands::task::follow_with;
 use crate::commands::text::difference;
 use crate::exit::{WrongInput, error_text};
@@ -117,8 +117,17 @@ fn rename(request: &RenameVm, how: &PreviewOptions, connection: &ConnectionOptio
 /// done.
 pub(super) fn carry_out(
     cluster: &mut Cluster,
+    change: PreparedChange,
+    how: &PreviewOptions,
+) -> anyhow::Result<()> {
+    carry_out_with(cluster, change, how, confirm_or_decline)
+}
+
+fn carry_out_with(
+    cluster: &mut Cluster,
     mut change: PreparedChange,
     how: &PreviewOptions,
+    confirm: Confirm,
 ) -> anyhow::Result<()> {
     let refused: Vec<String> = change.refused.drain(..).map(|why| why.text).collect();
     if change.is_empty() {
@@ -133,7 +142,7 @@ pub(super) fn carry_out(
         if how.dry_run {
             outln!("Nothing was changed (--dry-run).");
         } else {
-            confirm_or_decline(how.assume_yes.yes, "Go on?")?;
+            confirm(how.assume_yes.yes, "Go on?")?;
             let next_steps = std::mem::take(&mut change.next_steps);
             let task = cluster.submit_prepared(change, awaits_start(&how.follow))?;
             if finish(cluster, task.id, &how.follow)? {
@@ -155,6 +164,19 @@ pub(super) fn change(
     let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
     let change = prepare(&mut cluster)?;
     carry_out(&mut cluster, change, how)
+}
+
+/// Like [`change`], for a change that destroys data for good.
+pub(super) fn destructive_change(
+    vm: &str,
+    verb: &str,
+    how: &PreviewOptions,
+    connection: &ConnectionOptions,
+    prepare: impl FnOnce(&mut Cluster) -> Result<PreparedChange, Failure>,
+) -> anyhow::Result<()> {
+    let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
+    let change = prepare(&mut cluster)?;
+    carry_out_with(&mut cluster, change, how, confirm_data_loss)
 }
 
 pub(super) fn resolve(
@@ -304,6 +326,16 @@ pub(super) fn edit(
     }
 }
 
+/// Describes what the deletion of a VM does to its snapshots and backups.
+fn deletion_notes(vm: &str, snapshots: &[String], has_backup_target: bool) -> Vec<String> {
+    let lost = (!snapshots.is_empty()).then(|| {
+        let names = hafen_cib::text::printable(&snapshots.join(", "));
+        format!("Warning: {vm} loses its snapshots, even if its files are kept: {names}.")
+    });
+    let kept = has_backup_target.then(|| format!("Any backups of {vm} stay on their targets."));
+    lost.into_iter().chain(kept).collect()
+}
+
 /// Deletes a VM. `with_disks` is set by `--delete-disks` or `--keep-disks`. With `None`, the user is asked if possible, and
 /// otherwise the disks are kept.
 pub(super) fn delete(
@@ -331,6 +363,11 @@ pub(super) fn delete(
             listed(&former)
         );
     }
+    let cib = cluster.cib(false)?;
+    // A VM without a stored definition has no snapshots.
+    let snapshots =
+        Vec::from_iter(snapshots_of(&cib, vm).unwrap_or_default().into_iter().map(|one| one.name));
+    deletion_notes(vm, &snapshots, backups::is_configured(&cib)).iter().for_each(|line| outln!("{line}"));
     let list = listed(&files);
     if dry_run {
         outln!("Shut {vm} down and delete it.");
@@ -359,4 +396,16 @@ pub(super) fn delete(
         (false, false) => outln!("{vm} is deleted. These files are kept:{list}"),
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deletion_names_the_lost_snapshots_and_the_kept_backups() {
+        assert!(deletion_notes("web", &[], false).is_empty());
+        let notes = deletion_notes("web", &["a".to_owned(), "b".to_owned()], true);
+        assert!(notes[0].ends_with(": a, b.") && notes[1].contains("backups of web stay"), "{notes:?}");
+    }
 }

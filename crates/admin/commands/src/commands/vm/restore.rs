@@ -17,7 +17,7 @@ use super::create::storage;
 use super::lifecycle::awaits_start;
 use crate::arguments::restore::{BackupChoice, ConfigurationPartName, Restore, RestoreCommand};
 use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
-use crate::commands::editing::{self, confirm_or_decline, guard_settings};
+use crate::commands::editing::{self, confirm_data_loss, confirm_or_decline, guard_settings};
 use crate::commands::task::follow;
 use crate::commands::text::require_typed;
 use crate::target;
@@ -54,6 +54,9 @@ fn print_preview(change: &PreparedChange) {
 
 /// Asks whether to go on. If another cluster has had the VMs, the user must confirm that it is gone, also with `--yes`.
 fn confirm(spec: &RestoreSpec, other_cluster: Option<&str>, how: &PreviewOptions) -> anyhow::Result<()> {
+    if spec.is_in_place {
+        confirm_data_loss(how.assume_yes.yes, "Go on?")?;
+    }
     match other_cluster {
         Some(name) if spec.gone_cluster.is_none() => {
             let name = printable(name);
@@ -69,7 +72,7 @@ fn confirm(spec: &RestoreSpec, other_cluster: Option<&str>, how: &PreviewOptions
         Some(name) => spec.must_confirm_gone(name)?,
         None => {}
     }
-    Ok(confirm_or_decline(how.assume_yes.yes, "Go on?")?)
+    Ok(confirm_or_decline(how.assume_yes.yes || spec.is_in_place, "Go on?")?)
 }
 
 fn restore_one(cluster: &mut Cluster, spec: &RestoreSpec, how: &PreviewOptions) -> anyhow::Result<()> {

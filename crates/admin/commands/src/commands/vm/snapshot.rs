@@ -1,10 +1,10 @@
 //! `hafen vm snapshot` and `hafen vm disk move`.
 
 use hafen_cib::text::printable;
-use hafen_operations::{LayerSpec, SnapshotListing, snapshots_of};
+use hafen_operations::{Cluster, LayerSpec, SnapshotListing, snapshots_of};
 
 use super::cluster_of;
-use super::lifecycle::{absolute, change};
+use super::lifecycle::{absolute, change, destructive_change};
 use crate::arguments::ConnectionOptions;
 use crate::arguments::vm::devices::DeviceList;
 use crate::arguments::vm::snapshot::{LayerOptions, NamedSnapshot, SnapshotCommand};
@@ -25,7 +25,12 @@ pub(super) fn run(command: SnapshotCommand, connection: &ConnectionOptions) -> a
             (vm, "snapshot delete", LayerSpec::DeleteSnapshot { name }, how)
         }
     };
-    change(&vm, verb, &how.into(), connection, |cluster| cluster.prepare_layer_change(&vm, &spec))
+    let prepare = |cluster: &mut Cluster| cluster.prepare_layer_change(&vm, &spec);
+    if matches!(spec, LayerSpec::CreateSnapshot { .. }) {
+        change(&vm, verb, &how.into(), connection, prepare)
+    } else {
+        destructive_change(&vm, verb, &how.into(), connection, prepare)
+    }
 }
 
 pub(super) fn move_disk(
