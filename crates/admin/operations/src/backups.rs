@@ -3,6 +3,7 @@
 mod changes;
 mod config;
 mod ledger;
+mod rate;
 mod repository;
 mod requests;
 mod scheduler;
@@ -20,8 +21,10 @@ pub use self::config::{
     removal_warnings, schedules, targets,
 };
 pub(crate) use self::config::{object_name, rename_vm};
+pub(crate) use self::ledger::record_restored;
 pub use self::ledger::{ATTRIBUTE_PREFIX, Ledger, overdue_jobs, record_result};
-pub use self::repository::{FolderFacts, InspectTargets, TargetFacts, any_host};
+pub use self::rate::{format_rate, parse_rate};
+pub use self::repository::{DiscardRepository, FolderFacts, InspectTargets, TargetFacts, any_host};
 pub(crate) use self::requests::REQUESTED_MAXIMUM;
 pub use self::requests::{BackupSpec, PreparedBackups};
 pub use self::scheduler::Scheduler;

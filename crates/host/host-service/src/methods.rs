@@ -54,6 +54,9 @@ pub(crate) fn all() -> Methods {
     methods.add(crate::migrations::abort);
     methods.add(crate::alerts::test);
     methods.add(|call: hafen_operations::backups::InspectTargets| Ok(crate::backup_targets::inspect(call)));
+    methods.add(|call: hafen_operations::backups::DiscardRepository| {
+        Ok(crate::backup_targets::discard(&call).is_ok())
+    });
     vm_requests::add_to(&mut methods);
     host_requests::add_to(&mut methods);
     crate::maintenance::add_to(&mut methods);

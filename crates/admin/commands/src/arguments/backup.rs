@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
-use hafen_operations::backups::{Retention, Times, parse_interval};
+use hafen_operations::backups::{Retention, Times, parse_interval, parse_rate};
 
 use super::{AssumeYes, FollowOptions};
 
@@ -107,8 +107,8 @@ pub(crate) struct BackupRun {
     /// Read the unchanged blocks too
     #[arg(long)]
     pub(crate) full: bool,
-    /// Send at most this much in a second, such as 50M
-    #[arg(long, value_name = "SIZE", value_parser = rate)]
+    /// Send at most this much in a second, such as 500K, 50M or 100Mbit
+    #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     pub(crate) limit: Option<u64>,
     #[command(flatten)]
     pub(crate) how: BackupTask,
@@ -228,8 +228,8 @@ pub(crate) struct ScheduleOptions {
     /// How many backups of each VM stay: last, hourly, daily, weekly, monthly, yearly. By default last=3,daily=7,weekly=4,monthly=6
     #[arg(long, value_name = "COUNTS")]
     pub(crate) keep: Option<Retention>,
-    /// Each backup sends at most this much in a second, such as 50M. 0 removes the limit
-    #[arg(long, value_name = "SIZE", value_parser = rate)]
+    /// Each backup sends at most this much in a second, such as 500K, 50M or 100Mbit. 0 removes the limit
+    #[arg(long, value_name = "RATE", value_parser = parse_rate)]
     pub(crate) limit: Option<u64>,
     /// How often the repository's structure is checked, or never. By default 7d
     #[arg(long, value_name = "INTERVAL", value_parser = interval)]
@@ -245,10 +245,6 @@ pub(crate) struct ScheduleOptions {
     pub(crate) enable: bool,
     #[command(flatten)]
     pub(crate) confirmation: Confirmation,
-}
-
-fn rate(text: &str) -> Result<u64, String> {
-    hafen_vm_config::parse_mib(text).map(|mib| mib << 20)
 }
 
 /// Parses an interval into seconds. `never` is 0.

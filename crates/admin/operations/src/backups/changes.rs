@@ -1,14 +1,17 @@
 //! Adds, changes and removes backup targets and schedules.
 
+use std::collections::BTreeSet;
+
 use hafen_cib::Cib;
-use hafen_vm_config::{format_mib, virtual_machine};
+use hafen_vm_config::{virtual_machine, virtual_machines};
 
 use super::config::{SCHEDULE, TARGET, entries, store};
 use super::times::time_zone;
 use super::{
-    BackupSchedule, BackupTarget, format_interval, named_schedule, named_target, refuse, schedules, targets,
+    BackupSchedule, BackupTarget, format_interval, format_rate, named_schedule, named_target, refuse,
+    schedules, targets,
 };
-use crate::{Cluster, Failure, names};
+use crate::{Cluster, Failure, names, tags_by_object};
 
 /// Limit of the targets, and of the schedules.
 const ENTRIES_MAXIMUM: usize = 64;
@@ -59,6 +62,16 @@ fn put_target(cib: &mut Cib, target: &BackupTarget) -> Result<Vec<String>, Failu
     Ok(lines)
 }
 
+/// Describes those of `tags` that no VM has, and names the ones in use.
+pub(super) fn unused_tags(cib: &Cib, tags: &[String]) -> Option<String> {
+    let by_object = tags_by_object(cib);
+    let used: BTreeSet<&String> =
+        virtual_machines(cib).iter().filter_map(|vm| by_object.get(vm.id.as_str())).flatten().collect();
+    let unused: Vec<&String> = tags.iter().filter(|tag| !used.contains(tag)).collect();
+    let known = if used.is_empty() { "none".to_owned() } else { names(&Vec::from_iter(used)) };
+    (!unused.is_empty()).then(|| format!("no VM has the tag {}. Tags in use: {known}", names(&unused)))
+}
+
 fn put_schedule(cib: &mut Cib, schedule: &BackupSchedule) -> Result<Vec<String>, Failure> {
     schedule.check().or_else(refuse)?;
     let BackupSchedule { name, times, keep, time_zone: zone, .. } = schedule;
@@ -89,13 +102,14 @@ fn put_schedule(cib: &mut Cib, schedule: &BackupSchedule) -> Result<Vec<String>,
             ),
         },
     ];
-    let limit = schedule.limit_bytes_per_second.map(|bytes| format_mib(bytes.div_ceil(1 << 20)));
-    lines.extend(limit.map(|limit| format!("Each backup sends at most {limit}/s.")));
+    let limit = schedule.limit_bytes_per_second.map(format_rate);
+    lines.extend(limit.map(|limit| format!("Each backup sends at most {limit}.")));
     let every = |seconds: Option<u64>, what: &str| {
         seconds.map(|seconds| format!("{what} every {}.", format_interval(seconds)))
     };
     lines.extend(every(schedule.verify_every_s, "The repository is verified"));
     lines.extend(every(schedule.test_restore_every_s, "Each VM gets a test restore"));
+    lines.extend(unused_tags(cib, &schedule.tags).map(|text| format!("Warning: {text}.")));
     Ok(lines)
 }
 
@@ -132,7 +146,11 @@ impl BackupChange {
                 store(cib, TARGET, name, None);
                 Ok(vec![format!(
                     "The cluster forgets the target {name} and its password. The backups stay in the repository."
-                )])
+                ),
+                "Warning: if you add the repository again, these backups count as another cluster's. They can be restored, \
+                 but no retention removes them, and the status does not show them.".to_owned(),
+                format!("To change only the address, password or settings, use `hafen backup target set {name}` instead."),
+                ])
             }
             Self::AddSchedule(schedule) => {
                 must_be_new(cib, SCHEDULE, &schedule.name).and_then(|()| put_schedule(cib, schedule))
@@ -161,12 +179,21 @@ impl Cluster {
 
     /// Commits a change. A new repository, password or variable is tried first.
     pub fn apply_backup_change(&mut self, prepared: &PreparedBackupChange) -> Result<(), Failure> {
+        self.apply_backup_change_noting(prepared, &mut false)
+    }
+
+    /// Like [`Self::apply_backup_change`]. Sets `has_created` if a new repository may exist afterwards, also after a failure.
+    pub fn apply_backup_change_noting(
+        &mut self,
+        prepared: &PreparedBackupChange,
+        has_created: &mut bool,
+    ) -> Result<(), Failure> {
         match &prepared.change {
-            BackupChange::AddTarget(target) => self.try_target(target, true)?,
+            BackupChange::AddTarget(target) => self.try_target(target, true, has_created)?,
             BackupChange::SetTarget(target) => {
                 let old = named_target(&self.cib(false)?, Some(&target.name))?;
                 if old.repository() != target.repository() {
-                    self.try_target(target, false)?;
+                    self.try_target(target, false, has_created)?;
                 }
             }
             _ => {}

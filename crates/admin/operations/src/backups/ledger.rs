@@ -105,6 +105,19 @@ pub(super) fn update(
     context.root().publish_record(&attribute(job), Some(&new))
 }
 
+/// Gives a restored VM the record of its backup back. The record was dropped when the VM was deleted.
+pub(crate) fn record_restored(
+    context: &mut TaskContext,
+    vm: &str,
+    target: &str,
+    time_s: u64,
+) -> Result<(), Failure> {
+    update(context, &Job::new(JobKind::Vm, vm, target), |record, now_s| match record.good_s {
+        Some(_) => record,
+        None => record.succeeded(time_s, now_s),
+    })
+}
+
 /// Records the result of a job. A task calls it before it ends, or the job would be started again.
 pub fn record_result(
     context: &mut TaskContext,

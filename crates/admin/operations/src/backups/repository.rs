@@ -1,6 +1,7 @@
 //! Reads a target's repository, and checks that every host can use it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::Duration;
 
 use hafen_cib::Cib;
@@ -8,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{BackupTarget, CLUSTER, named_target, refuse, schedules, targets, utc};
 use crate::cluster::now;
-use crate::hypervisor::{BackupError, ListBackups, ListedBackup, Manifest, OpenRepository, ReadManifest};
+use crate::hypervisor::{
+    BackupError, BackupErrorKind, ListBackups, ListedBackup, Manifest, OpenRepository, ReadManifest,
+};
 use crate::{Cluster, Failure, names};
 
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(15);
@@ -22,6 +25,11 @@ pub struct FolderFacts {
     pub is_on_root: bool,
     /// The SHA-256 of the repository's `config` file, which no two repositories share.
     pub identity: Option<String>,
+    /// Whether the folder above it is missing, as after a typing error.
+    #[serde(default)]
+    pub lacks_parent: bool,
+    #[serde(default)]
+    pub is_missing: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +41,8 @@ pub struct TargetFacts {
 
 hafen_rpc::calls! {
     "backup.inspect" => InspectTargets { folders: Vec<String> } -> TargetFacts, timeout = INSPECT_TIMEOUT;
+    /// Removes a repository that has just been created, unless it holds anything. Returns whether it is gone.
+    "backup.discard" => DiscardRepository { folder: String, removes_folder: bool } -> bool, timeout = INSPECT_TIMEOUT;
 }
 
 /// Returns the host for a job that needs no VM.
@@ -64,18 +74,23 @@ pub(super) fn defects(
             |test: fn(&FolderFacts) -> bool| those(&|facts| facts.folders.get(folder).is_some_and(test));
         let identities: BTreeSet<_> =
             hosts.values().filter_map(|facts| facts.folders.get(folder)?.identity.as_ref()).collect();
-        let defect = if let Some(on) = those(&|facts| !facts.folders.contains_key(folder)) {
-            format!("does not answer on {on}")
+        let mount = "Mount the same shared file system there on every host";
+        let (defect, fix) = if let Some(on) = those(&|facts| !facts.folders.contains_key(folder)) {
+            (format!("does not answer on {on}"), mount.to_owned())
+        } else if let Some(on) = seen(|facts| facts.lacks_parent).filter(|_| !exists) {
+            let parent = Path::new(folder).parent().unwrap_or(Path::new("/")).display();
+            let fix = "Check the spelling, or mount or create that folder".to_owned();
+            (format!("is in {parent}, which does not exist on {on}"), fix)
         } else if let Some(on) = seen(|facts| facts.is_on_root).filter(|_| target.needs_mount) {
-            format!("is on the root file system of {on}, which backups would fill")
+            let fix = format!("{mount}, or turn off the target's mount check with --no-mount-check");
+            (format!("is on the root file system of {on}, which backups would fill"), fix)
         } else if let Some(on) = seen(|facts| facts.identity.is_none()).filter(|_| exists) {
-            format!("has no repository on {on}")
+            (format!("has no repository on {on}"), mount.to_owned())
         } else if identities.len() > 1 {
-            "has different repositories on different hosts".to_owned()
+            ("has different repositories on different hosts".to_owned(), mount.to_owned())
         } else {
             continue;
         };
-        let fix = "Mount the same shared file system there on every host".to_owned();
         found.push((format!("the folder {folder} of the backup target {} {defect}", target.name), fix));
     }
     found
@@ -180,33 +195,59 @@ impl Cluster {
     /// Returns what keeps hosts from using the targets, each with its fix.
     pub fn backup_defects(&mut self, cib: &Cib) -> Vec<(String, String)> {
         let all = targets(cib);
-        if all.is_empty() { Vec::new() } else { self.defects_of(&all, true).unwrap_or_default() }
+        if all.is_empty() {
+            return Vec::new();
+        }
+        defects(&all, &self.inspect_targets(&all).unwrap_or_default(), true)
     }
 
     /// Leaves out the hosts that are away, or have the previous release.
-    fn defects_of(&mut self, all: &[BackupTarget], exists: bool) -> Result<Vec<(String, String)>, Failure> {
+    fn inspect_targets(&mut self, all: &[BackupTarget]) -> Result<BTreeMap<String, TargetFacts>, Failure> {
         let call = InspectTargets {
             folders: all.iter().filter_map(BackupTarget::folder).map(str::to_owned).collect(),
         };
         let members = self.running()?.brief_status()?.hosts.into_iter().filter(|host| host.is_member());
-        let hosts = members
+        Ok(members
             .filter_map(|host| self.call(&host.name, &call).ok().map(|facts| (host.name, facts)))
-            .collect();
-        Ok(defects(all, &hosts, exists))
+            .collect())
     }
 
-    /// Opens a repository, or with `creates` makes it, and checks that all hosts see it.
-    pub(super) fn try_target(&mut self, target: &BackupTarget, creates: bool) -> Result<(), Failure> {
-        let check = |cluster: &mut Self, exists: bool| match cluster
-            .defects_of(std::slice::from_ref(target), exists)?
-            .pop()
-        {
-            Some((what, fix)) => refuse(format!("{what}. {fix}")),
-            None => Ok(()),
-        };
-        check(self, false)?;
+    /// Opens a repository, or with `creates` makes it, and checks that all hosts see it. A refusal removes the new repository.
+    /// Sets `has_created` if a new repository may exist afterwards.
+    pub(super) fn try_target(
+        &mut self,
+        target: &BackupTarget,
+        creates: bool,
+        has_created: &mut bool,
+    ) -> Result<(), Failure> {
+        let all = std::slice::from_ref(target);
+        let before = self.inspect_targets(all)?;
+        if let Some((what, fix)) = defects(all, &before, false).pop() {
+            return refuse(format!("{what}. {fix}"));
+        }
         let host = any_host(self)?;
-        of_target(target, self.call(&host, &OpenRepository { repository: target.repository(), creates })?)?;
-        if target.folder().is_some() && target.needs_mount { check(self, true) } else { Ok(()) }
+        // Without a reply, nobody knows.
+        *has_created = creates;
+        let opened = self.call(&host, &OpenRepository { repository: target.repository(), creates })?;
+        *has_created = opened == Ok(true);
+        if !creates && opened.as_ref().is_err_and(|error| error.kind == BackupErrorKind::NoRepository) {
+            return refuse(format!(
+                "there is no repository at {}. Check the address, and that its storage is mounted. To create one there, run \
+                 `hafen backup target add NAME REPOSITORY`, and then `hafen backup schedule set SCHEDULE --target NAME`",
+                target.location()
+            ));
+        }
+        of_target(target, opened)?;
+        let Some(folder) = target.folder().filter(|_| target.needs_mount) else { return Ok(()) };
+        let Some((what, fix)) = defects(all, &self.inspect_targets(all)?, true).pop() else { return Ok(()) };
+        if !*has_created {
+            return refuse(format!("{what}. {fix}"));
+        }
+        let own = before.get(&host).and_then(|facts| facts.folders.get(folder));
+        let removes_folder = own.is_some_and(|facts| facts.is_missing);
+        let call = DiscardRepository { folder: folder.to_owned(), removes_folder };
+        *has_created = !self.call(&host, &call).unwrap_or(false);
+        let outcome = if *has_created { "could not be removed" } else { "was removed again" };
+        refuse(format!("{what}. {fix}. The new, empty repository on {host} {outcome}"))
     }
 }

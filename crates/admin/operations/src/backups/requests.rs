@@ -2,6 +2,7 @@
 
 use hafen_vm_config::virtual_machine;
 
+use super::changes::unused_tags;
 use super::task::definition_of;
 use super::{BackUp, BackupSchedule, named_schedule, named_target, refuse};
 use crate::tasks::{OnConflict, Task};
@@ -56,8 +57,11 @@ impl Cluster {
             definition_of(&cib, vm)?;
         }
         let has_cluster = spec.cluster || spec.all || spec.schedule.is_some();
+        let unused = unused_tags(&cib, &schedule.tags);
         if vms.is_empty() && !has_cluster {
-            return refuse("no VM is selected. See `hafen vm list` for the names and tags");
+            return refuse(
+                unused.as_deref().unwrap_or("no VM is selected. See `hafen vm list` for the names and tags"),
+            );
         }
         if vms.len() > REQUESTED_MAXIMUM {
             return refuse(format!(
@@ -68,6 +72,7 @@ impl Cluster {
             Vec::from_iter(has_cluster.then(|| format!("The configuration is backed up to {target}.")));
         let order = if vms.len() > 1 { ", one after the other" } else { "" };
         lines.extend((!vms.is_empty()).then(|| format!("Back up {} to {target}{order}.", names(&vms))));
+        lines.extend(unused.map(|text| format!("Warning: {text}.")));
         let each = BackUp {
             vm: None,
             target,

@@ -104,6 +104,41 @@ fn abort(context: &mut TaskContext, attempt: &Attempt) {
     }
 }
 
+pub(super) fn progress(
+    job: &Job,
+    host: &str,
+    BytesWritten { done, total, per_second }: BytesWritten,
+) -> Progress {
+    // restic reads ahead of its upload, whose progress is not known. Under a limit, that takes much longer.
+    let is_reading = done < total;
+    let step = match job.kind {
+        JobKind::Verify => "Verifying".to_owned(),
+        JobKind::Prune => "Removing old backups".to_owned(),
+        _ if done > 0 && !is_reading => format!("Sending the remaining data to {}", job.target),
+        _ => "Backing up".to_owned(),
+    };
+    let known = |number: u64| is_reading.then_some(number);
+    Progress {
+        step,
+        target: Some(host.to_owned()),
+        done: known(done),
+        total: known(total),
+        is_bytes: true,
+        rate_per_second: known(per_second),
+        seconds_left: (is_reading && per_second > 0).then(|| (total - done).div_ceil(per_second)),
+    }
+}
+
+/// Describes what keeps a job from beginning, to follow "Waiting for".
+fn obstacle(status: &StatusReport, vm: &str, has_disk_job: bool) -> String {
+    match status.resources.iter().find(|one| one.id == vm) {
+        None => "a host to run it".to_owned(),
+        Some(_) if has_disk_job => format!("the task that changes the disks of {vm}"),
+        Some(report) if report.migrates_to.is_some() => format!("{vm} to finish migrating"),
+        Some(_) => format!("the cluster to finish starting, stopping or moving {vm}"),
+    }
+}
+
 impl Work {
     /// Returns where the job must run now. An attempt stays where it is for as long as that is right.
     fn placement(
@@ -153,7 +188,7 @@ impl Work {
         let call = RunBackupJob { token: token(context, attempt), repository: self.repository.clone(), job };
         Ok(match context.root().call(host, &call) {
             Ok(BackupProgress::Running(written)) => {
-                context.progress(self.progress(host, written));
+                context.progress(progress(&self.job, host, written));
                 Reply::Running
             }
             Ok(BackupProgress::Done(backup)) => {
@@ -177,24 +212,6 @@ impl Work {
             Err(failure) if is_silent(&failure) => Reply::Silent,
             Err(failure) => return Err(failure),
         })
-    }
-
-    fn progress(&self, host: &str, BytesWritten { done, total, per_second }: BytesWritten) -> Progress {
-        let step = match self.job.kind {
-            JobKind::Verify => "Verifying",
-            JobKind::Prune => "Removing old backups",
-            _ => "Backing up",
-        };
-        let known = |number: u64| (total > 0).then_some(number);
-        Progress {
-            step: step.to_owned(),
-            target: Some(host.to_owned()),
-            done: known(done),
-            total: known(total),
-            is_bytes: true,
-            rate_per_second: known(per_second),
-            seconds_left: total.saturating_sub(done).checked_div(per_second),
-        }
     }
 
     fn summary(&self, backup: Option<&ListedBackup>) -> String {
@@ -234,9 +251,10 @@ impl Work {
             let facts = Facts { now_ms: context.now_ms(), placement };
             run.step(&facts, |attempt, action| self.send(attempt, action, context))?;
             if run.attempt().is_none() && run.end().is_none() {
+                let has_disk_job = self.vm.as_ref().is_some_and(|(vm, _)| vm.chain.job.is_some());
                 let (awaited, pause) = match run.is_locked_out() {
                     true => (format!("another job to release {}", self.job.target), LOCKED_PAUSE),
-                    false => (format!("{} to settle", self.job.name), RETRY_PAUSE),
+                    false => (obstacle(&status, &self.job.name, has_disk_job), RETRY_PAUSE),
                 };
                 context.progress(Progress { step: format!("Waiting for {awaited}"), ..Progress::default() });
                 return Ok(Flow::Wait(pause));

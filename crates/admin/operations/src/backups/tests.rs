@@ -173,7 +173,7 @@ fn a_folder_must_be_mounted_and_the_same_on_all_hosts() {
         has_restic: true,
         folders: BTreeMap::from([(
             "/nas".to_owned(),
-            FolderFacts { is_on_root, identity: identity.map(str::to_owned) },
+            FolderFacts { is_on_root, identity: identity.map(str::to_owned), ..FolderFacts::default() },
         )]),
     };
     for (second, wanted) in [
@@ -189,4 +189,41 @@ fn a_folder_must_be_mounted_and_the_same_on_all_hosts() {
         assert_eq!(found.len(), usize::from(wanted.is_some()), "{found:?}");
         assert!(found.iter().zip(wanted).all(|((what, _), wanted)| what.contains(wanted)), "{found:?}");
     }
+}
+
+#[test]
+fn a_missing_parent_is_refused_also_without_the_mount_check() {
+    let found = |needs_mount, lacks_parent| {
+        let folder = FolderFacts { is_on_root: true, lacks_parent, ..FolderFacts::default() };
+        let facts = TargetFacts { has_restic: true, folders: [("/imagse/hafen".to_owned(), folder)].into() };
+        let target = BackupTarget { needs_mount, ..BackupTarget::new("nas", "/imagse/hafen", "sloe") };
+        defects(&[target], &[("b".to_owned(), facts)].into(), false).pop()
+    };
+    for needs_mount in [true, false] {
+        assert!(found(needs_mount, true).unwrap().0.ends_with("is in /imagse, which does not exist on b"));
+    }
+    assert!(found(true, false).unwrap().1.contains("--no-mount-check"));
+    assert_eq!(found(false, false), None);
+}
+
+#[test]
+fn previews_warn_of_an_unused_tag_and_of_what_a_removal_forgets() {
+    let preview = |change: BackupChange| change.apply(&mut cib(&[])).unwrap().join("\n");
+    let right = schedule("nightly", "last=1");
+    let mistyped = BackupSchedule { tags: vec!["prdo".to_owned()], ..right.clone() };
+    assert!(!preview(BackupChange::AddSchedule(right)).contains("Warning"));
+    let warning = "Warning: no VM has the tag prdo. Tags in use: prod.";
+    assert!(preview(BackupChange::AddSchedule(mistyped)).ends_with(warning));
+    assert!(preview(BackupChange::RemoveTarget("nas".to_owned())).contains("count as another cluster's"));
+}
+
+#[test]
+fn a_backup_that_has_read_everything_shows_its_stage_and_no_time() {
+    let shown = |done| {
+        let written = crate::hypervisor::BytesWritten { done, total: 52, per_second: 6 };
+        let progress = task::progress(&Job::new(JobKind::Vm, "web", "nas"), "a", written);
+        (progress.step, progress.seconds_left)
+    };
+    assert_eq!(shown(51), ("Backing up".to_owned(), Some(1)));
+    assert_eq!(shown(52), ("Sending the remaining data to nas".to_owned(), None));
 }

@@ -94,7 +94,7 @@ impl FromStr for Times {
                 let number =
                     |text: &str, end: i8| text.parse().ok().filter(|number| (0..end).contains(number));
                 times.insert(number(hour, 24).zip(number(minute, 60)).ok_or_else(wrong)?);
-            } else {
+            } else if word != "daily" {
                 let (first, last) = word.split_once('-').unwrap_or((word, word));
                 let (first, last) = (day(first)?, day(last)?);
                 days.extend((first..=first + (last + 7 - first) % 7).map(|day| day % 7));
@@ -190,6 +190,7 @@ mod tests {
     fn times_and_retentions_are_read_as_they_are_written() {
         for (typed, written) in [
             ("2:05", "02:05"),
+            ("daily 02:30", "02:30"),
             ("Sat-Mon 14:00,02:00", "mon,sat,sun 02:00 14:00"),
             ("every 120m", "every 2h"),
         ] {

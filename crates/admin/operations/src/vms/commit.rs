@@ -57,6 +57,9 @@ pub struct VmWork {
     /// The tags that a restored VM gets at the commit.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     tags: BTreeSet<String>,
+    /// The target and the time of the backup that a restored VM counts as its last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_backup: Option<(String, u64)>,
 }
 
 impl VmWork {
@@ -95,8 +98,12 @@ impl VmWork {
             awaits_probes,
             awaits_start: is_new && (awaits_start || change.first_start.is_some()),
             first_start: change.first_start,
+            last_backup: match &change.restore {
+                Some(RestoreTask::NewVm { last_backup, .. }) => last_backup.clone(),
+                _ => None,
+            },
             tags: match change.restore {
-                Some(RestoreTask::NewVm { tags }) => tags,
+                Some(RestoreTask::NewVm { tags, .. }) => tags,
                 _ => BTreeSet::new(),
             },
             vms,
@@ -198,6 +205,11 @@ impl VmWork {
         warnings.into_iter().for_each(|warning| context.warn(warning));
         if let Some(note) = context.cluster().take_note() {
             context.set_output(&note);
+        }
+        if let Some(((target, time_s), vm)) = self.last_backup.as_ref().zip(self.vms.first())
+            && let Err(why) = crate::backups::record_restored(context, vm, target, *time_s)
+        {
+            context.warn(format!("the status shows no backup of {vm} until its next one ({why})"));
         }
         Ok(())
     }

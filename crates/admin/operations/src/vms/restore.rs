@@ -76,7 +76,7 @@ pub struct RestoreSpec {
 
 /// The task that applies a prepared restore.
 pub(super) enum RestoreTask {
-    NewVm { tags: BTreeSet<String> },
+    NewVm { tags: BTreeSet<String>, last_backup: Option<(String, u64)> },
     InPlace(Box<RestoreInPlace>),
 }
 
@@ -102,6 +102,20 @@ impl FoundBackup {
         let target = named_target(&cluster.cib(false)?, Some(self.target.as_str()))?;
         let mark = target.mark(&cluster.running()?.brief_status()?.cluster);
         Ok(OtherCluster::of(&self.listed, &cluster.list_backups(&target, None)?, &mark))
+    }
+
+    /// Has a VM that returns to its own cluster, with its name and UUID, count this backup as its last one.
+    fn count_as_last(&self, cluster: &mut Cluster, change: &mut PreparedChange) -> Result<(), Failure> {
+        let target = named_target(&change.base, Some(self.target.as_str()))?;
+        let is_own = self.listed.owner == target.mark(&cluster.running()?.brief_status()?.cluster);
+        let is_same = change.guests.first().is_some_and(|(id, vm)| {
+            *id == self.listed.name
+                && vm.uuid.as_deref().unwrap_or_default().eq_ignore_ascii_case(&self.listed.uuid)
+        });
+        if let Some(RestoreTask::NewVm { last_backup, .. }) = &mut change.restore {
+            *last_backup = (is_own && is_same).then_some((target.name, self.listed.time_s));
+        }
+        Ok(())
     }
 
     fn definition(&self) -> Result<VmDefinition, Failure> {
@@ -415,6 +429,7 @@ impl Cluster {
             let tags = change.restore_as_new(&found, spec, restrict, &mut other)?;
             change = self.foresee(change)?;
             change.restore_tags(spec.name.as_ref().unwrap_or(&spec.vm), &tags);
+            found.count_as_last(self, &mut change)?;
         }
         change.lines.insert(0, found.describe());
         Ok((change, other.map(|cluster| cluster.name)))

@@ -29,6 +29,8 @@ const SCRATCH_PERCENT_MAXIMUM: u64 = 80;
 const SCRATCH_HEAD_BYTES: u64 = 1 << 20;
 /// A backup of a VM ends when it has not advanced for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1800);
+/// An allowance for the data that restic has read and not yet sent. It reads no more meanwhile, which is long under a low limit.
+const UNSENT_BYTES: u64 = 256 << 20;
 const LIBVIRT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that restic gets to remove its lock.
 const EXIT_WAIT: Duration = Duration::from_secs(3);
@@ -99,6 +101,12 @@ pub(super) fn must_have_scratch_room() -> Outcome<()> {
 fn watch(record: &Record, worker: &Child, subject: Option<&Subject>) -> Outcome<()> {
     let process = PidFd::open(worker.id())?;
     let (mut done, mut advanced) = (0, Instant::now());
+    let limit = match record.load::<super::Order>(ORDER).map(|order| order.job) {
+        Some(hafen_operations::hypervisor::BackupJob::Create(order)) => order.limit_bytes_per_second,
+        _ => None,
+    };
+    let sending_s = limit.and_then(|limit| UNSENT_BYTES.checked_div(limit)).unwrap_or(0);
+    let stall_timeout = STALL_TIMEOUT + Duration::from_secs(sending_s);
     while !process.wait(Some(WATCH_INTERVAL))? {
         if let Some(error) = record.load(STOP) {
             return Err(error);
@@ -113,8 +121,8 @@ fn watch(record: &Record, worker: &Child, subject: Option<&Subject>) -> Outcome<
         let now = record.load::<u64>(ACTIVITY).unwrap_or(0);
         if now != done {
             (done, advanced) = (now, Instant::now());
-        } else if advanced.elapsed() > STALL_TIMEOUT {
-            let minutes = STALL_TIMEOUT.as_secs() / 60;
+        } else if advanced.elapsed() > stall_timeout {
+            let minutes = stall_timeout.as_secs() / 60;
             let why = format!(
                 "the backup has not advanced for {minutes} minutes. Check the target and the VM's storage"
             );

@@ -14,8 +14,9 @@ fn last_good(writer: &Writer, kind: &str) -> Option<u64> {
 #[test]
 fn a_vm_is_backed_up_and_restored_by_commands() {
     let Some(writer) = Writer::start("--disk 20M").inspect(Writer::add_fixed_data) else { return };
-    let unmounted = "echo secret | hafen backup target add vault /no-such-mount/repository --password-file -";
-    writer.refuses("host1", unmounted, 65, &["root file system"]);
+    let add = |rest: &str| format!("echo secret | hafen backup target add vault {rest} --password-file -");
+    writer.refuses("host1", &add("/no-such-mount"), 65, &["root file system", "--no-mount-check"]);
+    writer.refuses("host1", &add("/no-such-mount/repository --no-mount-check"), 65, &["does not exist"]);
     writer.add_target();
     assert!(!writer.hafen("backup target list --json").contains("lab-backup-password"));
 

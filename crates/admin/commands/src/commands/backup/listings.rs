@@ -4,6 +4,7 @@ use hafen_cib::Cib;
 use hafen_cib::text::printable;
 use hafen_operations::backups::{self, BackupState, JobKind, format_interval, named_target};
 use hafen_operations::hypervisor::Consistency;
+use hafen_operations::tasks::{Task, TaskKind, TaskState};
 use hafen_operations::{Cluster, names};
 use hafen_vm_config::{format_mib, virtual_machines};
 use serde_json::json;
@@ -114,8 +115,7 @@ pub(super) fn schedules(cib: &Cib, as_json: bool) -> anyhow::Result<()> {
     let rows = all.iter().map(|one| {
         let times =
             if one.is_enabled { format!("{} ({})", one.times, one.time_zone) } else { "disabled".to_owned() };
-        let limit =
-            one.limit_bytes_per_second.map_or_else(|| "-".to_owned(), |bytes| format!("{}/s", size(bytes)));
+        let limit = one.limit_bytes_per_second.map_or_else(|| "-".to_owned(), backups::format_rate);
         let (verify, test) = (every(one.verify_every_s), every(one.test_restore_every_s));
         [
             one.name.clone(),
@@ -176,6 +176,19 @@ pub(super) fn backups(
     Ok(())
 }
 
+/// Returns a line for each backup job that is under way, and one for those that wait their turn.
+fn open_tasks(tasks: &[Task]) -> Vec<String> {
+    let kinds = [TaskKind::Backup, TaskKind::VerifyBackups, TaskKind::PruneBackups, TaskKind::TestRestore];
+    let open = tasks.iter().filter(|task| kinds.contains(&task.kind) && !task.state.is_ended());
+    let (queued, begun): (Vec<&Task>, Vec<&Task>) = open.partition(|task| task.state == TaskState::Queued);
+    let line = |task: &Task| {
+        let state = if task.state == TaskState::Halted { "Halted" } else { "Running" };
+        format!("{state}: {} (task {})", task.title, task.id)
+    };
+    let waiting = (!queued.is_empty()).then(|| format!("Queued: {}. See `hafen task list`", queued.len()));
+    begun.into_iter().map(line).chain(waiting).collect()
+}
+
 pub(super) fn status(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()> {
     let cib = cluster.cib(false)?;
     let states = backups::backup_states(&cib, &cluster.running()?.brief_status()?, now_s());
@@ -203,8 +216,9 @@ pub(super) fn status(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()>
     print_table(
         ["VM", "TARGET", "LAST GOOD", "NEXT", "PROBLEM"],
         states.iter().map(row),
-        "Nothing has been backed up or scheduled.",
+        "No backup is scheduled or recorded. `hafen backup list` shows what a target holds.",
     );
+    open_tasks(&cluster.tasks().unwrap_or_default()).iter().for_each(|line| outln!("{}", printable(line)));
     let is_scheduled = |vm: &str| states.iter().any(|state| state.name == vm && !state.schedules.is_empty());
     let others: Vec<String> =
         virtual_machines(&cib).into_iter().map(|vm| vm.id).filter(|vm| !is_scheduled(vm)).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use hafen_cib::text::printable;
@@ -31,17 +31,21 @@ pub(super) fn target(command: TargetCommand, cluster: &mut Cluster) -> anyhow::R
                     if target.is_password_saved { asked_password()? } else { random_password()? };
             }
             let password = target.password.clone();
-            let save = || new_password_file.map_or(Ok(()), |file| save_password(&file, &password, &name));
+            let save = || {
+                new_password_file
+                    .map(|file| save_password(&file, &password, &name).map(|()| file))
+                    .transpose()
+            };
             change(cluster, BackupChange::AddTarget(target), &options.confirmation, save)
         }
         TargetCommand::Set { name, repository, options } => {
             let mut target = with_options(named_target(&cluster.cib(false)?, Some(&name))?, &options)?;
             target.repository = repository.unwrap_or(target.repository);
-            change(cluster, BackupChange::SetTarget(target), &options.confirmation, || Ok(()))
+            change(cluster, BackupChange::SetTarget(target), &options.confirmation, || Ok(None))
         }
         TargetCommand::List { json } => listings::targets(&cluster.cib(false)?, json),
         TargetCommand::Remove { name, confirmation } => {
-            change(cluster, BackupChange::RemoveTarget(name), &confirmation, || Ok(()))
+            change(cluster, BackupChange::RemoveTarget(name), &confirmation, || Ok(None))
         }
     }
 }
@@ -61,21 +65,27 @@ pub(super) fn schedule(command: ScheduleCommand, cluster: &mut Cluster) -> anyho
         ScheduleCommand::List { json } => return listings::schedules(&cib, json),
         ScheduleCommand::Remove { name, confirmation } => (BackupChange::RemoveSchedule(name), confirmation),
     };
-    change(cluster, wanted, &confirmation, || Ok(()))
+    change(cluster, wanted, &confirmation, || Ok(None))
 }
 
-/// Previews a change, and makes it. `first` runs once it is confirmed.
+/// Previews a change, and makes it. `first` runs once it is confirmed, and returns the password file that it has made.
 fn change(
     cluster: &mut Cluster,
     wanted: BackupChange,
     confirmation: &Confirmation,
-    first: impl FnOnce() -> anyhow::Result<()>,
+    first: impl FnOnce() -> anyhow::Result<Option<PathBuf>>,
 ) -> anyhow::Result<()> {
     let prepared = cluster.prepare_backup_change(wanted)?;
     prepared.lines.iter().for_each(|line| outln!("{}", printable(line)));
     if confirmed(confirmation, true)? {
-        first()?;
-        cluster.apply_backup_change(&prepared)?;
+        let (password_file, mut has_created) = (first()?, false);
+        let applied = cluster.apply_backup_change_noting(&prepared, &mut has_created);
+        if let Some(file) = password_file.filter(|_| applied.is_err() && !has_created)
+            && std::fs::remove_file(&file).is_ok()
+        {
+            outln!("{} was removed again, because no repository has its password.", file.display());
+        }
+        applied?;
         outln!("Done.");
     }
     Ok(())

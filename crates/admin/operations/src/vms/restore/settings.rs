@@ -159,7 +159,7 @@ impl PreparedChange {
         let states = (&self.states.0, &mut self.states.1);
         let (tags, lines) = add_harmless_tags(states, &mut self.preview, vm, wanted);
         self.lines.extend(lines);
-        self.restore = Some(RestoreTask::NewVm { tags });
+        self.restore = Some(RestoreTask::NewVm { tags, last_backup: None });
     }
 }
 
