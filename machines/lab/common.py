@@ -13,6 +13,8 @@ CACHE = PROJECT / "target" / "machines"
 REPORT = CACHE / "report"
 # Not in the checkout: the path of a Unix socket must be short.
 STATE = Path(os.environ.get("HAFEN_MACHINES", "/var/lib/hafen-machines"))
+# The absolute path of an earlier build whose stands are to be used again. Empty if there is none.
+EARLIER_PROGRAM = os.environ.get("HAFEN_STANDS_PROGRAM", "")
 
 NETWORKS = {"lan": "10.0.0", "second": "10.0.1", "management": "10.0.9", "san-a": "10.0.2", "san-b": "10.0.3"}
 # The network of each card, eth0 first. Only machines with a SAN have more than three.

@@ -10,7 +10,7 @@ from typing import TextIO
 
 from . import control, images, releases, scenario
 from .client import ask
-from .common import SOURCES, STATE, LabError, digest, say
+from .common import EARLIER_PROGRAM, SOURCES, STATE, LabError, digest, say
 from .heartbeats import PLACES, Heartbeats
 from .machine import Spec
 from .samples import Recorded
@@ -31,6 +31,16 @@ def heartbeats(guest: str) -> Heartbeats:
 def must_be_off(hosts: list[str]) -> None:
     if on := [host for host in hosts if ask(f"power {host} status lab").strip() == "on"]:
         raise LabError(f"still on: {', '.join(on)}")
+
+
+def install(program: Path, path: str) -> None:
+    """Copies a program to all hosts. It may replace one that runs."""
+    command = f"cat >{path}.new && chmod +x {path}.new && mv {path}.new {path} && sync"
+
+    def copy(host: str) -> None:
+        Step(0, command).check(*control.execute(host, command, STEP_LIMIT_S, program.read_bytes()))
+
+    list(ThreadPoolExecutor().map(copy, ask("hosts").split()))
 
 
 class Player:
@@ -74,6 +84,8 @@ class Player:
             case ["machines", "1" | "2" | "3" as count, kind, "old-xen"] if kind in images.KINDS:
                 self.build, hypervisor = images.Build("12", self.build.program), str(images.old_xen())
                 control.up(self.build, kind, int(count), xen=True, stays=self.stays, hypervisor=hypervisor)
+            case ["resume", name] if EARLIER_PROGRAM and self.build.program != Path(EARLIER_PROGRAM):
+                self.resume_with_new_program(scenario.STANDS / name)
             case ["resume", name]:
                 self.resume(scenario.STANDS / name)
             case ["kill" | "boot" as verb, *hosts] if hosts:
@@ -84,9 +96,9 @@ class Player:
             case ["link" | "cable", _, _, _] | ["lun", _, _] | ["gateway", _]:
                 ask(step.text)
             case ["release", commit, path]:
-                for host in ask("hosts").split():
-                    program = releases.program(commit).read_bytes()
-                    step.check(*control.execute(host, f"cat >{path} && chmod +x {path}", STEP_LIMIT_S, program))
+                install(releases.program(commit), path)
+            case ["script", name]:
+                install(SOURCES / "scripts" / name, f"/usr/local/sbin/{name}")
             case ["fenced", host, "by", device]:
                 control.retry(lambda: self.expect_fencing(f"{host} off {device}"), STEP_LIMIT_S, 0.2)
             case ["guest", guest, "runs", "boot", count] if count.isdigit():
@@ -149,6 +161,16 @@ class Player:
         # tgt is not in the snapshot. The hosts find their connections reset, and log in again.
         if Spec.read(STATE).san:
             self.command(ask("hosts").split(), SAN_IS_BACK, Step(0, SAN_IS_BACK), repeats=True)
+
+    def resume_with_new_program(self, stand: Path) -> None:
+        """Resumes the stand of an earlier build, and upgrades its hosts to the tested one."""
+        tested, self.build = self.build, images.Build(self.build.debian, Path(EARLIER_PROGRAM))
+        self.resume(stand)
+        self.build = tested
+        install(tested.program, "/usr/sbin/hafen")
+        for host in ask("hosts").split():
+            for command, repeats in (("systemctl restart hafen", False), ("crm_resource --wait", True)):
+                self.command([host], command, Step(0, command), repeats=repeats)
 
     def new_fencings(self) -> list[str]:
         fencings = [line for line in ask("journal").splitlines() if " off " in line and not line.endswith(" lab")]

@@ -10,7 +10,7 @@ from dataclasses import asdict
 from pathlib import Path
 
 from . import book, control, job, scenario
-from .common import PROJECT, REPORT, STATE, digest, say
+from .common import EARLIER_PROGRAM, PROJECT, REPORT, STATE, digest, say
 from .images import Build
 from .job import Outcome
 
@@ -29,7 +29,7 @@ def run_all(build: Build, scenarios: list[Path], *, keep: bool, resume: bool, jo
     labs = [STATE, *(STATE.with_name(f"{STATE.name}-{number}") for number in range(2, jobs + 1))]
     control.must_be_down()
     REPORT.mkdir(parents=True, exist_ok=True)
-    tested = digest(build.debian, build.program, PROJECT / "packaging")
+    tested = digest(build.debian, build.program, PROJECT / "packaging", EARLIER_PROGRAM)
     outcomes: dict[Path, Outcome | None] = dict.fromkeys(scenarios)
     waiting, lock = iter(list(outcomes)), threading.Lock()
 
