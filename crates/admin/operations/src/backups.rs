@@ -3,6 +3,7 @@
 mod changes;
 mod config;
 mod ledger;
+mod owners;
 mod rate;
 mod repository;
 mod requests;
@@ -23,6 +24,7 @@ pub use self::config::{
 pub(crate) use self::config::{object_name, rename_vm};
 pub(crate) use self::ledger::record_restored;
 pub use self::ledger::{ATTRIBUTE_PREFIX, Ledger, overdue_jobs, record_result};
+pub(crate) use self::owners::replace_foreign_owners;
 pub use self::rate::{format_rate, parse_rate};
 pub use self::repository::{DiscardRepository, FolderFacts, InspectTargets, TargetFacts, any_host};
 pub(crate) use self::requests::REQUESTED_MAXIMUM;

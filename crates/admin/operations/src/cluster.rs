@@ -268,6 +268,7 @@ impl Cluster {
                     if checks != Checks::None && crate::images::keep(&before, &mut after) {
                         self.consent.warn(crate::images::THEY_STAY);
                     }
+                    crate::backups::replace_foreign_owners(&before, &mut after);
                     after.refresh_digest();
                     let patchset = Patchset::diff(&before, &after);
                     if patchset.changes().next().is_none() {
@@ -317,7 +318,11 @@ impl Cluster {
         if self.consent.is_asked() || !self.consent.may_fence() || edits.iter().any(may_be_refused) {
             let before = client.cib(false).ok().and_then(|xml| Cib::parse(&xml).ok());
             // If the edits do not apply, the daemon refuses them with the reason.
-            let after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
+            let mut after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
+            let owners = before
+                .as_ref()
+                .zip(after.as_mut())
+                .map(|(before, after)| crate::backups::replace_foreign_owners(before, after));
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
                 check(client, self.consent.as_ref(), before, after)?;
                 disk_warnings(before, after).iter().for_each(|text| self.consent.warn(text));
@@ -333,6 +338,7 @@ impl Cluster {
                 self.consent.warn(crate::images::THEY_STAY);
                 edits.push(images);
             }
+            edits.extend(owners.into_iter().flatten());
         }
         self.note = client.change(edits, without_quorum, &self.origin)?;
         Ok(())

@@ -13,8 +13,9 @@ use hafen_fix::Objection;
 use hafen_vm_config::{check_name, virtual_machines};
 use jiff::tz::TimeZone;
 
+use super::owners::new_owner;
 use super::times::{Retention, Times, format_interval, parse_interval, time_zone};
-use crate::hypervisor::{Repository, identities};
+use crate::hypervisor::Repository;
 use crate::{Failure, names, tags_by_object};
 
 pub(super) const TARGET: &str = "backup-target-";
@@ -93,7 +94,7 @@ impl BackupTarget {
             needs_mount: true,
             is_password_saved: true,
             parallel: 2,
-            owner: identities().uuid().chars().take(8).collect(),
+            owner: new_owner(),
         }
     }
 
@@ -120,7 +121,7 @@ impl BackupTarget {
         self.repository.starts_with('/').then_some(&self.repository)
     }
 
-    /// The mark on the backups of the cluster with this name. A copy of the configuration in another cluster gives another mark.
+    /// The mark on the backups of the cluster with this name. A cluster that loads this configuration gets another owner.
     #[must_use]
     pub fn mark(&self, cluster: &str) -> String {
         format!("{}-{}", cluster.replace(|sign: char| !sign.is_ascii_alphanumeric(), "_"), self.owner)
@@ -318,7 +319,7 @@ impl BackupSchedule {
     }
 }
 
-fn no_rules(_: Element<'_>) -> bool {
+pub(super) fn no_rules(_: Element<'_>) -> bool {
     false
 }
 
