@@ -4348,6 +4348,8 @@ export interface components {
             delete_replaced?: boolean | null;
             /** @description A shared folder for all disks. */
             folder?: string | null;
+            /** @description The name of the other cluster that has had the VM, typed to confirm that it is gone. The refusal names it. */
+            gone_cluster?: string | null;
             /** @description Replace the VM. One that runs is shut down once its new disks are verified, and started again. */
             in_place?: boolean | null;
             /** @description Another name for the new VM. In place, the name that the VM has now. */
@@ -4376,6 +4378,7 @@ export interface components {
             /** @description Whose VMs to restore, as `hafen backup list` names it. Default: `this` if it has backups, or else the only other one. */
             cluster?: string | null;
             folder?: string | null;
+            gone_cluster?: string | null;
             pool?: string | null;
             pools?: {
                 [key: string]: string;
