@@ -53,7 +53,7 @@ def contained(*words: str | Path, limit: float) -> None:
 
 
 def digest(*parts: str | Path) -> str:
-    """A cache key made of texts, and of the contents of files and folders."""
+    """A cache key made of texts, and of the contents of files and folders. A copy under another name has the same."""
     key = hashlib.sha256()
     for part in parts:
         if isinstance(part, str):
@@ -61,5 +61,5 @@ def digest(*parts: str | Path) -> str:
             continue
         for path in sorted(part.rglob("*")) if part.is_dir() else [part]:
             if path.is_file():
-                key.update(path.name.encode() + path.read_bytes())
+                key.update(str(path.relative_to(part)).encode() + path.read_bytes())
     return key.hexdigest()[:12]
