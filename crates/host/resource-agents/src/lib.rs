@@ -8,6 +8,7 @@
 
 mod absence;
 pub mod accel;
+mod bounded;
 mod chain;
 mod cloud_init;
 mod cluster;

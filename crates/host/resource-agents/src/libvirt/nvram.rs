@@ -2,8 +2,6 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::mpsc;
-use std::thread;
 use std::time::Duration;
 
 use hafen_hypervisor::files::real;
@@ -14,7 +12,7 @@ use hafen_sys::Deadline;
 use hafen_vm_definition::VmDefinition;
 
 use super::vm::VmContext;
-use crate::cluster;
+use crate::{bounded, cluster};
 
 /// Timeout for reading and sending the variables after the transfer. The VM is paused meanwhile.
 const SEND_LIMIT: Duration = Duration::from_secs(5);
@@ -30,9 +28,7 @@ fn within<T: Send + 'static>(
     deadline: Deadline,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    let (done, outcome) = mpsc::channel();
-    thread::spawn(move || done.send(work()).ok());
-    outcome.recv_timeout(deadline.left()).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    bounded::within(deadline, work).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
 }
 
 impl Nvram {

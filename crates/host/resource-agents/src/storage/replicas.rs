@@ -14,6 +14,7 @@ use hafen_storage::volumes::is_name;
 use hafen_sys::Deadline;
 use hafen_system::{Host, HostError, Paths};
 
+use crate::bounded::within;
 use crate::description::{ParameterMetadata, parameter};
 
 /// The name under which DRBD calls its handlers.
@@ -89,11 +90,20 @@ pub(super) fn act(
             super::workers::stop_pool(&folder, deadline, || pool.stop()).map_err(failed)?;
         }
         ("monitor", None) => return Ok(OcfCode::NotRunning),
-        // The VMs must not be restarted because of this.
-        ("monitor", Some(pool)) => pool.tidy().unwrap_or_else(|error| eprintln!("WARNING: {error}")),
+        ("monitor", Some(pool)) => return Ok(monitor(deadline, move || pool.tidy())),
         _ => {}
     }
     Ok(OcfCode::Success)
+}
+
+/// Cleans up a started pool, and succeeds in time whatever happens: a failure or a timeout would restart all its VMs.
+fn monitor(deadline: Deadline, clean_up: impl FnOnce() -> Result<(), HostError> + Send + 'static) -> OcfCode {
+    match within(deadline.at_most(deadline.left() / 2), clean_up) {
+        Some(Ok(())) => {}
+        Some(Err(error)) => eprintln!("WARNING: {error}"),
+        None => eprintln!("WARNING: the clean-up of the pool takes too long. The next monitor repeats it"),
+    }
+    OcfCode::Success
 }
 
 /// Runs the handler `fence-peer` or `split-brain` for the resource in `DRBD_RESOURCE`, and returns the exit status.
@@ -108,4 +118,24 @@ pub(crate) fn handler(action: &str) -> i32 {
         eprintln!("{HANDLER}: {error}");
         1
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_clean_up_that_hangs_or_fails_does_not_fail_the_monitor() {
+        let deadline = || Deadline::after(Duration::from_millis(100));
+        let (_open, silent) = mpsc::channel::<()>();
+        let hangs = move || {
+            let _ = silent.recv();
+            Ok(())
+        };
+        assert_eq!(monitor(deadline(), hangs), OcfCode::Success);
+        assert_eq!(monitor(deadline(), || Err(HostError::state("no daemon", ""))), OcfCode::Success);
+    }
 }
