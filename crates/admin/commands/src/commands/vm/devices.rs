@@ -8,11 +8,12 @@ use hafen_vm_definition::{CardChange, DriveChange, DriveKind};
 
 use super::cluster_of;
 use super::create::{absolute_disk, cd_source, storage};
-use super::lifecycle::{absolute, change, destructive_change};
+use super::lifecycle::{absolute, change, change_with};
 use crate::arguments::vm::devices::{
     CdCommand, DeviceCommand, DeviceList, DiskCommand, DiskImport, NicCommand, NicSet, TpmCommand,
 };
 use crate::arguments::{ConnectionOptions, PreviewOptions};
+use crate::commands::editing::confirm_data_loss;
 use crate::commands::table::fitted;
 
 pub(super) fn run(command: DeviceCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
@@ -45,7 +46,7 @@ fn apply(
 ) -> anyhow::Result<()> {
     let prepare = |cluster: &mut Cluster| cluster.prepare_device_change(vm, spec, how.restrict);
     if matches!(spec, DeviceSpec::RemoveDrive { deletes: true, .. }) {
-        destructive_change(vm, verb, how, connection, prepare)
+        change_with(vm, verb, how, connection, confirm_data_loss, prepare)
     } else {
         change(vm, verb, how, connection, prepare)
     }

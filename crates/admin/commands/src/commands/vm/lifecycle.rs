@@ -16,7 +16,7 @@ use super::{cluster_of, create, labels};
 use crate::arguments::vm::LifecycleCommand;
 use crate::arguments::{ConnectionOptions, FollowOptions, PreviewOptions};
 use crate::commands::alarm::utc;
-use crate::commands::editing::{self, Confirm, confirm_data_loss, confirm_or_decline, guard_settings};
+use crate::commands::editing::{self, Confirm, confirm_or_decline, guard_settings};
 use crate::commands::task::follow_with;
 use crate::commands::text::difference;
 use crate::exit::{WrongInput, error_text};
@@ -161,22 +161,21 @@ pub(super) fn change(
     connection: &ConnectionOptions,
     prepare: impl FnOnce(&mut Cluster) -> Result<PreparedChange, Failure>,
 ) -> anyhow::Result<()> {
-    let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
-    let change = prepare(&mut cluster)?;
-    carry_out(&mut cluster, change, how)
+    change_with(vm, verb, how, connection, confirm_or_decline, prepare)
 }
 
-/// Like [`change`], for a change that destroys data for good.
-pub(super) fn destructive_change(
+/// Like [`change`], with another way to ask for the confirmation.
+pub(super) fn change_with(
     vm: &str,
     verb: &str,
     how: &PreviewOptions,
     connection: &ConnectionOptions,
+    confirm: Confirm,
     prepare: impl FnOnce(&mut Cluster) -> Result<PreparedChange, Failure>,
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm {verb} {vm}"))?;
     let change = prepare(&mut cluster)?;
-    carry_out_with(&mut cluster, change, how, confirm_data_loss)
+    carry_out_with(&mut cluster, change, how, confirm)
 }
 
 pub(super) fn resolve(

@@ -4,11 +4,12 @@ use hafen_cib::text::printable;
 use hafen_operations::{Cluster, LayerSpec, SnapshotListing, snapshots_of};
 
 use super::cluster_of;
-use super::lifecycle::{absolute, change, destructive_change};
+use super::lifecycle::{absolute, change, change_with};
 use crate::arguments::ConnectionOptions;
 use crate::arguments::vm::devices::DeviceList;
 use crate::arguments::vm::snapshot::{LayerOptions, NamedSnapshot, SnapshotCommand};
 use crate::commands::alarm::utc;
+use crate::commands::editing::confirm_data_loss;
 use crate::commands::table::fitted;
 
 pub(super) fn run(command: SnapshotCommand, connection: &ConnectionOptions) -> anyhow::Result<()> {
@@ -29,7 +30,7 @@ pub(super) fn run(command: SnapshotCommand, connection: &ConnectionOptions) -> a
     if matches!(spec, LayerSpec::CreateSnapshot { .. }) {
         change(&vm, verb, &how.into(), connection, prepare)
     } else {
-        destructive_change(&vm, verb, &how.into(), connection, prepare)
+        change_with(&vm, verb, &how.into(), connection, confirm_data_loss, prepare)
     }
 }
 
