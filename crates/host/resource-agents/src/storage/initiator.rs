@@ -47,6 +47,7 @@ pub(super) fn monitor(tools: &Tools, iqn: &str) -> OcfCode {
     if !mark(iqn).exists() {
         return OcfCode::NotRunning;
     }
-    log_in(tools, iqn);
+    // A timeout would stop the VMs, so a busy host needs time to answer after a slow log-in.
+    log_in(&Tools(tools.0.at_most(tools.0.left() / 2)), iqn);
     OcfCode::Success
 }
