@@ -70,6 +70,11 @@ fn full_uefi_variables_and_a_tpm_survive_faults_and_changes() {
 }
 
 #[test]
+fn full_uefi_variables_and_a_tpm_come_back_from_a_backup() {
+    firmware::comes_back_from_a_backup();
+}
+
+#[test]
 fn a_tpm_is_added_removed_and_taken_over() {
     firmware::is_added_removed_and_taken_over();
 }

@@ -144,10 +144,11 @@ impl Writer {
     #[track_caller]
     fn begin_endless_backup(&self, host: &str) {
         self.run(host, "hafen backup run vm1 --full --limit 1M --detach");
-        until("the backup reads", || {
-            self.has_backup_job(host) && !self.processes(host, &["restic", "backup"]).is_empty()
+        let restic = ["restic", "backup", "--limit-upload=1024"];
+        until("the backup reads, with its limit", || {
+            self.has_backup_job(host) && !self.processes(host, &restic).is_empty()
         });
-        self.signal(host, &["restic", "backup"], Signal::STOP);
+        self.signal(host, &restic, Signal::STOP);
     }
 
     fn has_backup_job(&self, host: &str) -> bool {
@@ -277,6 +278,36 @@ fn full_a_failing_target_is_reported_and_harms_no_guest() {
     assert!(!restore.ends_with("exit 0") && restore.contains("damaged"), "{restore}");
     writer.check();
     assert_eq!(writer.boots(), 1, "a damaged backup replaces nothing");
+}
+
+#[test]
+fn full_a_backup_ends_before_its_scratch_space_is_full() {
+    let Some(writer) = Writer::without_vm(256) else { return };
+    let scratch = "/var/lib/libvirt/qemu/hafen-backup";
+    // The overlay shows that the folder is the lab's own. QEMU may not see a mount that is made after its start.
+    let mount = format!(
+        "findmnt -t overlay /var/lib && mkdir -p {scratch} && mount -t tmpfs -o size=64m lab-scratch {scratch}"
+    );
+    writer.hosts().for_each(|host| drop(writer.run(host, &mount)));
+    writer.create_vm("--disk 20M");
+    writer.add_fixed_data();
+    writer.add_target();
+    let (host, since_ms) = (writer.host(), wall_ms());
+    writer.begin_endless_backup(host);
+    let is_own = format!("findmnt --source lab-scratch --mountpoint {scratch}");
+    writer.run(host, &format!("{is_own} && fallocate -l 52M {scratch}/filler"));
+
+    let task = writer.await_task(host, since_ms);
+    let words = format!("{scratch} is 80 % full");
+    assert_eq!(task.state.as_str(), "failed", "{task:#?}");
+    assert!(task.result.as_ref().is_some_and(|result| result.message.contains(&words)), "{task:#?}");
+    until("the job has ended", || !writer.has_backup_job(host));
+    writer.check();
+    assert_eq!(writer.backups(), []);
+
+    writer.run(host, &format!("{is_own} && rm {scratch}/filler"));
+    writer.back_up_and_check();
+    assert_eq!((writer.boots(), writer.status("host1").failures), (1, Vec::new()));
 }
 
 #[test]

@@ -33,6 +33,19 @@ fn a_vm_is_backed_up_and_restored_by_commands() {
 }
 
 #[test]
+fn full_a_schedule_limits_its_backups_and_tests_them() {
+    let Some(writer) = Writer::start("--disk 20M") else { return };
+    writer.add_target();
+    writer.hafen("backup schedule add often --all --at 'every 20s' --limit 50M --test-restore-every 10s");
+    until("restic has the schedule's limit", || {
+        writer.hosts().any(|host| !writer.processes(host, &["restic", "--limit-upload=51200"]).is_empty())
+    });
+    until("a test restore has come up", || last_good(&writer, "test-restore").is_some());
+    writer.check();
+    assert_eq!(writer.boots(), 1);
+}
+
+#[test]
 fn full_a_schedule_outlasts_a_failover_and_keeps_only_its_own_backups() {
     let Some(writer) = Writer::start("--disk 20M") else { return };
     writer.add_target();

@@ -11,12 +11,16 @@ struct Windows(Fixture);
 
 impl Windows {
     fn started() -> Option<Self> {
+        Self::created("").inspect(|vm| assert_eq!(vm.found(1), [0, 0]))
+    }
+
+    /// `options` are those of `hafen vm create`.
+    fn created(options: &str) -> Option<Self> {
         let vm = Self(Fixture::cluster(2)?);
         let boots = vm.0.boots("win").replace("quiet", "quiet hafen.firmware=1 hafen.interval=0.3");
         let sizes = format!("--memory 256 --cpus 1 --disk 2M,bus=virtio --folder {}", vm.0.shared());
-        let preview = vm.run(&format!("hafen vm create win --os windows {sizes} {boots} --wait"));
+        let preview = vm.run(&format!("hafen vm create win --os windows {sizes} {boots} {options} --wait"));
         assert!(preview.contains("win-tpm.img") && !preview.contains("moves by shutdown"), "{preview}");
-        assert_eq!(vm.found(1), [0, 0]);
         Some(vm)
     }
 
@@ -161,6 +165,28 @@ pub(crate) fn survives_faults_and_changes() -> Option<()> {
     vm.run("hafen vm delete shop --delete-disks");
     assert_eq!(vm.run(&format!("ls {shared} | grep -e uefi -e tpm; true")), "");
     assert_eq!([host, other].map(|host| vm.leftovers(host)), ["", ""]);
+    Some(())
+}
+
+pub(crate) fn comes_back_from_a_backup() -> Option<()> {
+    let vm = Windows::created("--stopped")?;
+    // The guest has no agent. With a channel for one, a backup would wait for it until two minutes after the start.
+    let edit = "sed '/<channel/,/<.channel>/d' >/tmp/win.xml";
+    vm.run(&format!("hafen vm show win | {edit} && hafen vm edit win --file /tmp/win.xml"));
+    vm.run("hafen vm start win --wait");
+    let add = format!("hafen backup target add vault {}/repository --no-mount-check", vm.0.shared());
+    vm.run(&format!("echo lab-backup-password >/tmp/password && {add} --password-file /tmp/password"));
+    assert_eq!(vm.found(1), [0, 0]);
+    until("the guest counts", || vm.last_stored() > 0);
+
+    let before = vm.last_stored();
+    vm.run("hafen backup run win --wait");
+    // The guest stores a count before it reports it.
+    let in_backup = before..=vm.last_stored() + 1;
+    vm.counts_on();
+    vm.run("hafen backup restore win --in-place --yes");
+    let found = vm.found(2);
+    assert!(found.iter().all(|count| in_backup.contains(count)), "{found:?} is not in {in_backup:?}");
     Some(())
 }
 

@@ -4,8 +4,11 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
+use hafen_sys::Signal;
+
 use super::writer::Writer;
 use crate::fixture::until;
+use crate::support::wall_ms;
 
 const TEST_VM: &str = "guest=hafen-test-restore-";
 
@@ -90,6 +93,9 @@ fn full_a_restore_in_place_replaces_snapshots_and_the_tpm_or_changes_nothing() {
     writer.hafen("backup test vm1");
     writer.hafen("backup restore vm1 --as copy");
     assert_ne!(tpm("copy-tpm.img").trim(), "0");
+    for (file, format) in [("copy-disk1.qcow2", "qcow2"), ("copy-disk2.img", "raw")] {
+        assert_eq!(writer.blocks_in(&format!("{}/{file}", writer.pool(0)), format), block, "{file}");
+    }
     writer.hafen("vm delete copy --delete-disks");
     assert_eq!(files(&writer, 0), before);
 
@@ -112,14 +118,61 @@ fn full_a_restore_in_place_replaces_snapshots_and_the_tpm_or_changes_nothing() {
     writer.fail_over();
 }
 
+/// Cuts the power of the host that writes the disk of a copy, after `before_cut`. Returns the state in which the restore ends.
+fn cut_restore(writer: &Writer, before_cut: impl FnOnce()) -> &'static str {
+    let (restic, since_ms) = (["restic", "dump", "/vda"], wall_ms());
+    let (vm_host, boots) = (writer.host(), writer.boots());
+    writer.hafen("backup restore vm1 --as copy --detach");
+    let mut hosts = ["host1", "host2"];
+    until("the disk is being written", || {
+        hosts.reverse();
+        !writer.processes(hosts[0], &restic).is_empty()
+    });
+    let [host, other] = hosts;
+    writer.signal(host, &restic, Signal::STOP);
+    let partial = files(writer, 0);
+    assert!(partial.len() == 2 && partial.iter().any(|file| file.ends_with(".part")), "{partial:?}");
+    assert!(!has_copy(writer));
+    before_cut();
+    writer.lab.power().off(host).expect("off");
+    let task = writer.await_task(other, since_ms);
+    println!("{task:#?}");
+    writer.await_hosts();
+    writer.check();
+    assert_eq!(writer.boots(), boots + usize::from(host == vm_host));
+    task.state.as_str()
+}
+
+fn has_copy(writer: &Writer) -> bool {
+    writer.status("host1").resources.iter().any(|one| one.id == "copy")
+}
+
+#[test]
+fn full_a_power_cut_during_a_restore_leaves_no_copy_or_a_whole_one() {
+    let Some((writer, block)) = backed_up("--disk 20M") else { return };
+    let rename =
+        |from: &str, to: &str| drop(writer.shell(&format!("cd {} && mv {from} {to}", writer.pool(2))));
+    // The task writes the disk again when its host is back. Without the repository, it must give up.
+    assert_eq!(cut_restore(&writer, || rename("restic", "away")), "failed");
+    assert!(!has_copy(&writer));
+    assert_eq!(files(&writer, 0), ["vm1-disk1.img"]);
+
+    rename("away", "restic");
+    assert_eq!(cut_restore(&writer, || ()), "succeeded");
+    assert!(has_copy(&writer));
+    assert_eq!(files(&writer, 0), ["copy-disk1.img", "vm1-disk1.img"]);
+    assert_eq!(writer.blocks_in(&format!("{}/copy-disk1.img", writer.pool(0)), "raw"), block);
+}
+
 #[test]
 fn full_a_test_restore_that_fails_or_is_cut_off_leaves_nothing() {
     let Some(writer) = Writer::start("--disk 20M") else { return };
     add_target(&writer);
     writer.hafen(&format!(
-        "vm create blank --kvm --memory 16 --disk 16M --folder {} --stopped",
+        "vm create blank --kvm --memory 16 --disk 16M --folder {} --bridge br0 --stopped",
         writer.pool(1)
     ));
+    writer.expect_output("host1", "hafen vm show blank", "<interface");
     writer.hafen("backup run blank --wait");
     let is_clean = || files(&writer, 1) == ["blank-disk1.img"] && test_hosts(&writer).is_empty();
     let begin = || {
