@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{FollowOptions, NewDisks, PreviewOptions};
+use super::{AssumeYes, FollowOptions, NewDisks, PreviewOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RestoreCommand {
@@ -31,6 +31,9 @@ pub(crate) enum RestoreCommand {
         boot_timeout: Option<u64>,
         #[command(flatten)]
         follow: FollowOptions,
+        // It never asks. Scripts may give --yes to every subcommand that is not a listing.
+        #[command(flatten)]
+        _assume_yes: AssumeYes,
     },
     /// Write the cluster's configuration from a backup to a file. The cluster is not changed
     #[command(after_help = "Examples:\n  hafen backup restore-config --output old.xml\n  \
@@ -44,6 +47,8 @@ pub(crate) enum RestoreCommand {
         /// The file, which must not exist. Only its owner can read it
         #[arg(long, value_name = "FILE")]
         output: PathBuf,
+        #[command(flatten)]
+        _assume_yes: AssumeYes,
     },
 }
 
@@ -119,4 +124,23 @@ fn boot_seconds(text: &str) -> Result<u64, String> {
     seconds
         .filter(|seconds| (1..=3600).contains(seconds))
         .ok_or_else(|| "give a time from 1s to 1h, such as 90s or 10m".to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, CommandFactory};
+
+    use crate::arguments::Arguments;
+
+    fn assert_accepts_yes(command: &Command) {
+        let name = command.get_name();
+        let has_yes = command.get_arguments().any(|argument| argument.get_short() == Some('y'));
+        assert!(has_yes || command.has_subcommands() || matches!(name, "list" | "status"), "{name}");
+        command.get_subcommands().for_each(assert_accepts_yes);
+    }
+
+    #[test]
+    fn every_backup_command_but_the_listings_accepts_yes() {
+        assert_accepts_yes(Arguments::command().find_subcommand("backup").expect("the command"));
+    }
 }

@@ -1,15 +1,15 @@
 //! Bandwidth limits, as users type them.
 
-/// The prefixes, each with its factor for bytes and for bits.
+/// The prefixes, each with its binary and its decimal factor.
 const PREFIXES: [(char, f64, f64); 3] =
     [('k', 1024.0, 1e3), ('m', 1_048_576.0, 1e6), ('g', 1_073_741_824.0, 1e9)];
 /// restic counts in KiB/s.
 const BYTES_PER_SECOND: std::ops::RangeInclusive<f64> = 1024.0..=1e12;
 
-/// Parses a rate such as `500K`, `50 MB/s` or `100Mbit/s` into bytes per second. Bytes count in powers of 1024, like all sizes,
-/// and bits in powers of 1000. Only 0 needs no unit, because other programs read a bare number as KiB/s or as MiB/s.
+/// Parses a rate such as `500K`, `50 MB/s` or `100Mbit/s` into bytes per second. M and MiB count in powers of 1024,
+/// MB and bits in powers of 1000. Only 0 needs no unit, because other programs read a bare number as KiB/s or as MiB/s.
 pub fn parse_rate(text: &str) -> Result<u64, String> {
-    let wrong = || "expected a rate of at least 1K, such as 500K, 50MB/s or 100Mbit/s".to_owned();
+    let wrong = || "expected a rate of at least 1KiB/s, such as 500K, 50MB/s or 100Mbit/s".to_owned();
     let text = text.trim();
     let (digits, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
     let digits = digits.trim();
@@ -20,7 +20,7 @@ pub fn parse_rate(text: &str) -> Result<u64, String> {
     if unit.is_empty() {
         return Err(format!("a rate needs a unit. Give {digits}K for KiB/s, or {digits}M for MiB/s"));
     }
-    let (prefix, bytes, bits) = PREFIXES
+    let (prefix, binary, decimal) = PREFIXES
         .into_iter()
         .find(|(prefix, ..)| unit.starts_with([*prefix, prefix.to_ascii_uppercase()]))
         .ok_or_else(wrong)?;
@@ -29,8 +29,9 @@ pub fn parse_rate(text: &str) -> Result<u64, String> {
     let is_bits =
         rest == "bps" || rest.eq_ignore_ascii_case("bit") || rest == "b" && !unit.starts_with(prefix);
     let factor = match rest.to_ascii_lowercase().as_str() {
-        _ if is_bits => bits / 8.0,
-        "" | "b" | "i" | "ib" | "bps" => bytes,
+        _ if is_bits => decimal / 8.0,
+        "b" | "bps" => decimal,
+        "" | "i" | "ib" => binary,
         _ => return Err(wrong()),
     };
     let rate = number * factor;
@@ -54,9 +55,9 @@ mod tests {
     fn rates_are_read_as_people_type_them() {
         for (typed, shown) in [
             ("20K", "20 KiB/s"),
-            ("500 KB/s", "500 KiB/s"),
-            ("50MB/s", "50 MiB/s"),
-            ("50mb/s", "50 MiB/s"),
+            ("500 KB/s", "488.3 KiB/s"),
+            ("50MB/s", "47.7 MiB/s"),
+            ("50mb/s", "47.7 MiB/s"),
             ("1.5MiB/s", "1.5 MiB/s"),
             ("1g", "1 GiB/s"),
             ("100Mbit/s", "11.9 MiB/s"),
@@ -66,6 +67,7 @@ mod tests {
             assert_eq!(parse_rate(typed).map(format_rate).as_deref(), Ok(shown), "{typed}");
         }
         assert_eq!(parse_rate("0"), Ok(0));
+        assert_eq!((parse_rate("20MB/s"), parse_rate("20M")), (Ok(20_000_000), Ok(20 << 20)));
         assert!(parse_rate("50000").is_err_and(|why| why.contains("needs a unit")));
         for wrong in ["", "M", "-1M", "5MB/h", "1kbit", "99999G", "5é", "inf"] {
             assert!(parse_rate(wrong).is_err(), "{wrong}");

@@ -134,6 +134,25 @@ pub(super) fn expired(
     found
 }
 
+/// Names what a backup is of, for a message.
+fn subject(name: &str) -> &str {
+    if name == CLUSTER { "the cluster's configuration" } else { name }
+}
+
+/// Returns the error for a backup that a target lacks.
+pub(super) fn no_backup(target: &str, name: &str, id: Option<&str>) -> String {
+    let what = subject(name);
+    match id {
+        Some(id) => format!("{target} has no backup {id} of {what}. See `hafen backup list`"),
+        None if name == CLUSTER => {
+            format!(
+                "{target} has no backup of {what} yet. Run `hafen backup run --cluster --target {target}`"
+            )
+        }
+        None => format!("{target} has no backup of {what}. See `hafen backup list`"),
+    }
+}
+
 impl Cluster {
     /// Lists the complete backups of a VM or of all, the newest first.
     pub fn list_backups(
@@ -159,13 +178,13 @@ impl Cluster {
         let mark = target.mark(&status.cluster);
         let backup = match (id, all.iter().find(|one| one.owner == mark).or(all.first())) {
             (Some(id), _) if all.len() > 1 => {
-                return refuse(format!("several backups of {vm} begin with {id}. Give more digits"));
+                return refuse(format!(
+                    "several backups of {} begin with {id}. Give more digits",
+                    subject(vm)
+                ));
             }
             (_, Some(backup)) => backup.clone(),
-            (Some(id), None) => {
-                return refuse(format!("{name} has no backup {id} of {vm}. See `hafen backup list`"));
-            }
-            (None, None) => return refuse(format!("{name} has no backup of {vm}. See `hafen backup list`")),
+            (_, None) => return refuse(no_backup(name, vm, id)),
         };
         let call = ReadManifest { repository: target.repository(), backup: backup.id.clone() };
         let manifest = of_target(&target, self.call(&status.host, &call)?)?;

@@ -129,6 +129,16 @@ pub(super) fn progress(
     }
 }
 
+/// Returns the result of a verification that has found no damage.
+pub(super) fn verified(target: &str, has_read_data: bool) -> String {
+    if has_read_data {
+        return format!("The structure and the data of {target} have no errors");
+    }
+    format!(
+        "The structure of {target} has no errors. Its data was not read: to check that too, run `hafen backup verify --read-data --target {target}`"
+    )
+}
+
 /// Describes what keeps a job from beginning, to follow "Waiting for".
 fn obstacle(status: &StatusReport, vm: &str, has_disk_job: bool) -> String {
     match status.resources.iter().find(|one| one.id == vm) {
@@ -220,7 +230,7 @@ impl Work {
             (BackupJob::Forget { backups, .. }, _) => {
                 format!("Backups removed from {target}: {}", backups.len())
             }
-            (_, None) => format!("{target} has no errors"),
+            (order, None) => verified(target, matches!(order, BackupJob::Verify { reads_data: true })),
             (_, Some(backup)) if self.vm.is_none() => {
                 format!("Backed up the configuration to {target} as {}", backup.id)
             }

@@ -1,15 +1,22 @@
 use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::os::unix::net::UnixListener;
+use std::time::Duration;
 
-use hafen_api::{HostReport, StatusReport};
+use hafen_api::tasks::TaskRequest;
+use hafen_api::{HostReport, Numbered, Reply, Request, StatusReport};
 use hafen_cib::Cib;
+use hafen_client::Client;
 use hafen_procedures::backup::JobRecord;
 
 use super::ledger::{attribute, published};
-use super::repository::{defects, expired};
+use super::repository::{defects, expired, no_backup};
 use super::*;
+use crate::cluster::now;
 use crate::hypervisor::ListedBackup;
 use crate::rewriting::replace;
-use crate::{Cluster, backup_problems};
+use crate::tasks::{Procedure, Task};
+use crate::{Cluster, TestRestore, backup_problems};
 
 const DAY: u64 = 86_400;
 
@@ -226,4 +233,86 @@ fn a_backup_that_has_read_everything_shows_its_stage_and_no_time() {
     };
     assert_eq!(shown(51), ("Backing up".to_owned(), Some(1)));
     assert_eq!(shown(52), ("Sending the remaining data to nas".to_owned(), None));
+}
+
+#[test]
+fn a_verification_reports_whether_it_has_read_the_data() {
+    let (quick, full) = (task::verified("nas", false), task::verified("nas", true));
+    assert!(quick.contains("data was not read") && quick.contains("--read-data"), "{quick}");
+    assert_eq!(full, "The structure and the data of nas have no errors");
+}
+
+#[test]
+fn a_missing_backup_of_the_configuration_is_named_in_words() {
+    let none = no_backup("nas", CLUSTER, None);
+    assert!(none.contains("configuration yet. Run `hafen backup run --cluster --target nas`"), "{none}");
+    assert!(no_backup("nas", CLUSTER, Some("4f")).contains("no backup 4f of the cluster's configuration."));
+    assert_eq!(no_backup("nas", "web", None), "nas has no backup of web. See `hafen backup list`");
+}
+
+/// Runs one pass of the coordinator against a fake daemon, and returns the tasks of one kind that it submits. `successes` has the
+/// times at which jobs of web last succeeded.
+fn submitted<P: Procedure>(cib: &Cib, successes: &[(JobKind, u64)]) -> Vec<P> {
+    let mut status = StatusReport { host: "a".to_owned(), quorate: true, ..status() };
+    for &(kind, at_s) in successes {
+        let record = JobRecord::default().succeeded(at_s, at_s);
+        publish(&mut status, 0, attribute(&Job::new(kind, "web", "nas")), Some(record));
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("daemon.sock");
+    let listener = UnixListener::bind(&socket).unwrap();
+    let mut cluster = Cluster::of_daemon(Client::connect(&socket, Duration::from_secs(60)).unwrap());
+    let (stream, xml) = (listener.accept().unwrap().0, cib.to_xml());
+    let daemon = std::thread::spawn(move || {
+        let (mut found, mut writer) = (Vec::<P>::new(), &stream);
+        for line in BufReader::new(&stream).lines() {
+            let Numbered { number, body } =
+                serde_json::from_str::<Numbered<Request>>(&line.unwrap()).unwrap();
+            let body = match body {
+                Request::Cib { .. } => Reply::Xml { xml: xml.clone() },
+                Request::BriefStatus => Reply::Status(Box::new(status.clone())),
+                Request::SetAttribute { .. } => Reply::Done { note: None },
+                Request::Task { task: TaskRequest::List } => {
+                    Reply::Tasks { tasks: Vec::new(), is_stalled: false }
+                }
+                Request::Task { task: TaskRequest::Submit { procedure, request, .. } } => {
+                    if procedure == P::NAME {
+                        found.push(serde_json::from_str(&request).unwrap());
+                    }
+                    Reply::Tasks { tasks: vec![Task::default()], is_stalled: false }
+                }
+                other => panic!("the scheduler sent {other:?}"),
+            };
+            writeln!(writer, "{}", serde_json::to_string(&Numbered { number, body }).unwrap()).unwrap();
+        }
+        found
+    });
+    Scheduler::default().pass(&mut cluster).unwrap();
+    drop(cluster);
+    daemon.join().unwrap()
+}
+
+#[test]
+fn a_test_restore_starts_when_it_is_due_and_there_is_a_backup() {
+    let nightly = schedule("nightly", "last=1");
+    let with = cib(&[BackupSchedule { test_restore_every_s: Some(7 * DAY), ..nightly.clone() }]);
+    let tested = |cib: &Cib, successes: &[(JobKind, u64)]| {
+        Vec::from_iter(
+            submitted::<TestRestore>(cib, successes).into_iter().map(|test| (test.vm, test.target)),
+        )
+    };
+    let (backup, due) = ((JobKind::Vm, now()), (JobKind::TestRestore, now() - 7 * DAY));
+    assert_eq!(tested(&with, &[backup, due]), [("web".to_owned(), Some("nas".to_owned()))]);
+    assert!(tested(&with, &[backup, (JobKind::TestRestore, due.1 + 3600)]).is_empty());
+    assert!(tested(&with, &[due]).is_empty());
+    assert!(tested(&cib(&[nightly]), &[backup, due]).is_empty());
+}
+
+#[test]
+fn a_backup_of_several_schedules_gets_their_lowest_limit() {
+    let all = [("first", Some(9)), ("free", None), ("lowest", Some(7)), ("rest", Some(8))]
+        .map(|(name, limit)| BackupSchedule { limit_bytes_per_second: limit, ..schedule(name, "last=1") });
+    let backups = submitted::<BackUp>(&cib(&all), &[(JobKind::Vm, DAY)]);
+    let of_web = backups.iter().filter(|backup| backup.vm.as_deref() == Some("web"));
+    assert_eq!(Vec::from_iter(of_web.map(|backup| backup.limit_bytes_per_second)), [Some(7)]);
 }

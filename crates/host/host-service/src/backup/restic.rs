@@ -93,9 +93,10 @@ fn advice(kind: Kind) -> (&'static str, &'static str) {
         Kind::NoRepository => {
             ("the target has no repository", "Check its address, and that its storage is mounted")
         }
-        Kind::Damaged => {
-            ("the repository is damaged", "Back up to another target, and run `restic check` on this one")
-        }
+        Kind::Damaged => (
+            "the repository is damaged",
+            "Repair it as restic's manual describes. Then run `hafen backup run --all --full` and `hafen backup verify --read-data`",
+        ),
         Kind::NoSuchBackup => ("the repository has no such backup", "See `hafen backup list`"),
         _ => ("restic has failed", "Check the target"),
     }

@@ -26,6 +26,8 @@ const IN_NAMESPACE: &str = "HAFEN_TEST_IN_NAMESPACE";
 struct Fixture {
     folder: tempfile::TempDir,
     repository: Repository,
+    /// Whether backups are ordered with `--full`.
+    is_full: bool,
 }
 
 impl Fixture {
@@ -51,6 +53,7 @@ impl Fixture {
         let fixture = Self {
             folder,
             repository: Repository { location, password: "secret".to_owned(), ..Repository::default() },
+            is_full: false,
         };
         fixture.run(
             "head -c 4M /dev/urandom >base.raw; truncate -s 29M base.raw; qemu-img create -q -f qcow2 -b base.raw -F raw disk.qcow2
@@ -89,7 +92,8 @@ impl Fixture {
         before_manifest: impl FnOnce() -> Outcome<()>,
     ) -> Outcome<ListedBackup> {
         let files = BTreeMap::from([("note".to_owned(), "text".to_owned())]);
-        let order = BackupOrder { name: "web".to_owned(), files, ..BackupOrder::default() };
+        let order =
+            BackupOrder { name: "web".to_owned(), files, is_full: self.is_full, ..BackupOrder::default() };
         let (restic, work, socket) =
             (self.restic(), tempfile::tempdir_in(self.folder.path())?, self.path("nbd"));
         let mut backup = Backup::new(&restic, &order, work.path().to_owned())?;
@@ -172,6 +176,28 @@ fn a_backup_without_its_manifest_or_its_parent_loses_nothing() {
 }
 
 #[test]
+fn full_everything_is_read_after_30_days_and_on_request() {
+    let Some(mut fixture) = Fixture::new("full_everything_is_read_after_30_days_and_on_request") else {
+        return;
+    };
+    fixture.restic().open(true).expect("created");
+    fixture.back_up(false, || Ok(())).expect("a backup");
+    fixture.run("qemu-img bitmap --add disk.qcow2 changes; qemu-io -c 'write -P 9 1M 4k' disk.qcow2");
+    let record = fixture.path("last/web/last.json");
+    let read_after = |fixture: &Fixture, days: u64| {
+        let mut last: serde_json::Value =
+            serde_json::from_slice(&fs::read(&record).expect("read")).expect("JSON");
+        last["full_read_s"] = json!(last["full_read_s"].as_u64().expect("a time") - days * 86_400);
+        fs::write(&record, last.to_string()).expect("written");
+        fixture.back_up(true, || Ok(())).expect("a backup").read_bytes
+    };
+    // Only a backup that reads everything begins the 30 days anew.
+    assert_eq!([29, 1, 0].map(|days| read_after(&fixture, days)), [4 * MIB, 13 * MIB, 4 * MIB]);
+    fixture.is_full = true;
+    assert_eq!(read_after(&fixture, 0), 13 * MIB);
+}
+
+#[test]
 fn full_restics_own_retention_leaves_no_half_backup() {
     let Some(fixture) = Fixture::new("full_restics_own_retention_leaves_no_half_backup") else { return };
     let restic = fixture.restic();
@@ -213,7 +239,9 @@ fn each_fault_of_a_target_has_its_error() {
     );
     assert_eq!(kind(catalog::manifest(&fixture.restic(), "0123")), BackupErrorKind::NoSuchBackup);
     fixture.run("find repository/data -type f -size +1000k -delete");
-    assert_eq!(kind(catalog::verify(&fixture.restic(), false)), BackupErrorKind::Damaged);
+    let damage = catalog::verify(&fixture.restic(), false).expect_err("a failure");
+    assert_eq!(damage.kind, BackupErrorKind::Damaged);
+    assert!(damage.message.contains("Then run `hafen backup run --all --full`"), "{damage}");
 
     fixture.repository.password = "wrong".to_owned();
     assert_eq!(kind(fixture.restic().open(true)), BackupErrorKind::WrongPassword);

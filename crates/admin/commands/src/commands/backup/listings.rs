@@ -189,11 +189,43 @@ fn open_tasks(tasks: &[Task]) -> Vec<String> {
     begun.into_iter().map(line).chain(waiting).collect()
 }
 
+/// Returns an entry without a target for each VM that has none in `states`, so that a script sees the unprotected VMs too.
+fn unlisted(vms: &[String], states: &[BackupState]) -> Vec<BackupState> {
+    let is_listed = |vm: &str| states.iter().any(|state| state.kind == JobKind::Vm && state.name == vm);
+    let entry = |vm: &String| BackupState {
+        kind: JobKind::Vm,
+        name: vm.clone(),
+        target: String::new(),
+        schedules: Vec::new(),
+        last_good_s: None,
+        next_s: None,
+        is_overdue: false,
+        failure: None,
+    };
+    vms.iter().filter(|vm| !is_listed(vm)).map(entry).collect()
+}
+
+/// Returns the lines that name the VMs in no schedule: those with a good backup, and those without.
+fn unscheduled(vms: &[String], states: &[BackupState]) -> Vec<String> {
+    let is_scheduled = |vm: &str| states.iter().any(|state| state.name == vm && !state.schedules.is_empty());
+    let (with, without): (Vec<&String>, Vec<&String>) = vms
+        .iter()
+        .filter(|vm| !is_scheduled(vm))
+        .partition(|vm| backups::last_good_backup(states, vm).is_some());
+    [("with an earlier backup", with), ("and without a recorded backup", without)]
+        .into_iter()
+        .filter(|(_, group)| !group.is_empty())
+        .map(|(label, group)| format!("In no schedule, {label}: {}", names(&group)))
+        .collect()
+}
+
 pub(super) fn status(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()> {
     let cib = cluster.cib(false)?;
     let states = backups::backup_states(&cib, &cluster.running()?.brief_status()?, now_s());
+    let vms: Vec<String> = virtual_machines(&cib).into_iter().map(|vm| vm.id).collect();
     if as_json {
-        return print_json(&states);
+        let others = unlisted(&vms, &states);
+        return print_json(&[states, others].concat());
     }
     let row = |state: &BackupState| {
         let job = match state.kind {
@@ -219,11 +251,33 @@ pub(super) fn status(cluster: &mut Cluster, as_json: bool) -> anyhow::Result<()>
         "No backup is scheduled or recorded. `hafen backup list` shows what a target holds.",
     );
     open_tasks(&cluster.tasks().unwrap_or_default()).iter().for_each(|line| outln!("{}", printable(line)));
-    let is_scheduled = |vm: &str| states.iter().any(|state| state.name == vm && !state.schedules.is_empty());
-    let others: Vec<String> =
-        virtual_machines(&cib).into_iter().map(|vm| vm.id).filter(|vm| !is_scheduled(vm)).collect();
-    if !others.is_empty() {
-        outln!("In no schedule: {}", names(&others));
-    }
+    unscheduled(&vms, &states).iter().for_each(|line| outln!("{line}"));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_status_names_each_vm_without_a_backup() {
+        let vms = ["web", "mail", "db"].map(str::to_owned);
+        let mut states = unlisted(&vms[..2], &[]);
+        states[0].schedules.push("nightly".to_owned());
+        states[1].last_good_s = Some(7);
+        let others = json!(unlisted(&vms, &states));
+        let db = json!({
+            "kind": "vm", "name": "db", "target": "", "schedules": [],
+            "last_good_s": null, "next_s": null, "is_overdue": false, "failure": null,
+        });
+        assert_eq!(others, json!([db]));
+        assert_eq!(
+            unscheduled(&vms, &states),
+            [
+                "In no schedule, with an earlier backup: mail",
+                "In no schedule, and without a recorded backup: db"
+            ]
+        );
+        assert!(unscheduled(&vms[..1], &states).is_empty());
+    }
 }

@@ -28,13 +28,20 @@ pub(crate) fn run(command: RestoreCommand, connection: &ConnectionOptions) -> an
     };
     match command {
         RestoreCommand::Restore(options) => restore(&mut connect("backup restore")?, &options),
-        RestoreCommand::Test { vm, source: BackupChoice { target, backup }, pool, boot_timeout, follow } => {
+        RestoreCommand::Test {
+            vm,
+            source: BackupChoice { target, backup },
+            pool,
+            boot_timeout,
+            follow,
+            ..
+        } => {
             let mut cluster = connect("backup test")?;
             let request = TestRestore { vm, target, backup, pool, timeout_seconds: boot_timeout };
             let task = cluster.submit(&request, OnConflict::Queue)?;
             finish(&mut cluster, task.id, &follow).map(drop)
         }
-        RestoreCommand::RestoreConfig { source, only, output } => {
+        RestoreCommand::RestoreConfig { source, only, output, .. } => {
             write_configuration(&mut connect("backup restore-config")?, &source, only, &output)
         }
     }

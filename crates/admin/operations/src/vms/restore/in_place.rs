@@ -41,6 +41,21 @@ fn replaced_files(old: &VmDefinition) -> Vec<String> {
     Vec::from_iter(own.map(|disk| disk.source).collect::<BTreeSet<_>>())
 }
 
+/// Returns the first line of the preview.
+fn heading(vm: &str, keeps_replaced: bool) -> String {
+    let fate = if keeps_replaced { "remains only on the replaced disks" } else { "is lost" };
+    format!("Restore {vm} in place. All that {vm} has written since the backup {fate}.")
+}
+
+/// Returns the end of the result if the replaced disks are kept. Its commands work for files, LVM and DRBD alike.
+fn kept_note(replaced: &[String]) -> String {
+    format!(
+        ". The replaced disks are kept: {}. To delete one, attach it to another VM with `hafen vm disk add`, \
+         and run `hafen vm disk remove VM PATH --delete`",
+        names(replaced)
+    )
+}
+
 impl RestoreInPlace {
     /// Checks the restored definition on the hosts, and stores it in `change`. `current` has the job `seen`.
     fn store(
@@ -62,8 +77,7 @@ impl RestoreInPlace {
 
     fn describe(&self, current: &VmDefinition) -> Vec<String> {
         let (vm, replaced) = (&self.vm, names(&self.replaced));
-        let mut lines =
-            vec![format!("Restore {vm} in place. All that {vm} has written since the backup is lost.")];
+        let mut lines = vec![heading(vm, !self.deletes_replaced && !self.replaced.is_empty())];
         lines.extend(self.disks.files.iter().map(|(file, _)| format!("  {}", file.describe())));
         lines.push(format!(
             "  When that is verified, {vm} gets the new disks. If it runs, it is shut down for that, and started again."
@@ -144,7 +158,7 @@ impl RestoreInPlace {
         let swept = context.cluster().sweep_layers(&self.vm);
         let files = match (self.deletes_replaced, swept) {
             _ if self.replaced.is_empty() => String::new(),
-            (false, _) => format!(". The replaced disks are kept: {}", names(&self.replaced)),
+            (false, _) => kept_note(&self.replaced),
             (true, Ok(_)) => String::new(),
             (true, Err(why)) => format!(". The replaced disks are deleted later ({why})"),
         };
@@ -294,5 +308,18 @@ impl Cluster {
         change.preview = self.forecast(|draft| draft.change(shut_down))?.1;
         change.restore = Some(RestoreTask::InPlace(Box::new(task)));
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kept_disks_are_not_called_lost_and_can_be_deleted() {
+        assert!(heading("web", false).ends_with("since the backup is lost."));
+        assert!(heading("web", true).ends_with("remains only on the replaced disks."));
+        let note = kept_note(&["/srv/web.img".to_owned()]);
+        assert!(note.contains("are kept: /srv/web.img. To delete") && note.contains("--delete"), "{note}");
     }
 }
