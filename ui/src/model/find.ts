@@ -24,32 +24,12 @@ const TAB_KEYWORDS: Record<Tab, string> = {
   text: 'crm cib',
 };
 
-/** Features that users of other products look for, and that Hafen does not have. */
-const MISSING = [
-  {
-    keywords: 'snapshots',
-    text: "Hafen does not manage snapshots. You can take them with virsh on the VM's host.",
-    manual: '/manual/tasks/vms.html#snapshots-block-jobs-and-backups',
-  },
-  {
-    keywords: 'backups vzdump restore',
-    text: 'Hafen does not back up the disks of VMs. Use a backup tool of your own.',
-    manual: '/manual/tasks/backup.html#a-vm',
-  },
-];
-
 const wordsOf = (text: string) => text.toLowerCase().split(/\s+/).filter(Boolean);
 
 /** Whether each word begins a word of the entry, or is a part of its name. So `start` does not match Restart. */
 function matches({ label, hint, keywords = '', name = '' }: Found, words: readonly string[]): boolean {
   const text = ` ${label} ${hint} ${keywords}`.toLowerCase().replace(/[(]/g, ' ');
   return words.every((word) => text.includes(` ${word}`) || name.toLowerCase().includes(word));
-}
-
-/** Returns the answer to a search for a feature that Hafen does not have. */
-export function missingFeature(text: string): { text: string; manual: string } | undefined {
-  const words = wordsOf(text).filter((word) => word.length >= 5);
-  return MISSING.find(({ keywords }) => words.some((word) => ` ${keywords}`.includes(` ${word}`)));
 }
 
 /** Returns the action for a whole command, such as `migrate wiki to host3`. */

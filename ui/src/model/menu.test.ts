@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { formOf } from './action';
-import { find, missingFeature } from './find';
+import { find } from './find';
 import { menu, type Item, type Kind } from './menu';
 import type { View } from './types';
 
@@ -111,8 +111,13 @@ test.each([
   expect(first(text)?.label).toBe(label);
 });
 
-test('a search for snapshots or backups says that Hafen has none', () => {
-  expect(missingFeature('snapshot web')?.text).toMatch(/does not manage snapshots/);
-  expect(missingFeature('Backup')?.manual).toContain('backup');
-  expect(missingFeature('restart')).toBeUndefined();
+test.each([
+  ['snapshot', '/vm/wiki/snapshots'],
+  ['snapshot old', '/vm/old/snapshots'],
+  ['backup', '/backups'],
+  ['backup old', '/vm/old/backups'],
+  ['restore', '/backups'],
+  ['restore old', '/vm/old/backups'],
+])('a search for "%s" leads to %s', (text, href) => {
+  expect(first(text)?.href).toBe(href);
 });

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { desk } from '../desk.svelte';
-  import { find, missingFeature, type Found } from '../model/find';
+  import { find, type Found } from '../model/find';
   import type { View } from '../model/types';
   import { tasks } from '../tasks.svelte';
   import Icon from './Icon.svelte';
@@ -10,7 +10,6 @@
   let text = $state('');
   let chosen = $state(0);
   const found = $derived(find(view, text));
-  const missing = $derived(missingFeature(text));
   const at = $derived(Math.min(chosen, found.length - 1));
 
   function choose(target: Found): void {
@@ -69,8 +68,6 @@
       </li>
     {/each}
   </ul>
-  {#if missing}
-    <p role="status">{missing.text} <a href={missing.manual} target="_blank">Read more in the manual</a></p>
-  {:else if found.length === 0}<p role="status">No results</p>{/if}
+  {#if found.length === 0}<p role="status">No results</p>{/if}
   <p class="wide"><kbd>↑</kbd> <kbd>↓</kbd> select <kbd>Enter</kbd> open <kbd>Esc</kbd> close</p>
 </Modal>
