@@ -210,7 +210,7 @@ impl Cluster {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::os::unix::net::UnixStream;
     use std::time::Duration;
 
@@ -267,7 +267,7 @@ mod tests {
     }
 
     /// Returns one host, which runs this VM.
-    fn hosts_with(running: Option<&VmDefinition>) -> Hosts {
+    pub(in crate::vms) fn hosts_with(running: Option<&VmDefinition>) -> Hosts {
         let (near, mut far) = UnixStream::pair().expect("a pair");
         let welcome: Response<Welcome> = Ok(Welcome::default());
         frame::write(&mut far, &welcome, HANDSHAKE_BYTES_MAXIMUM).expect("written");

@@ -269,6 +269,21 @@ mod tests {
     }
 
     #[test]
+    fn a_backup_has_the_times_of_its_last_success_and_failure() {
+        let host = HostReport { name: "host1".into(), ..HostReport::default() };
+        let mut status = StatusReport { hosts: vec![host], ..StatusReport::default() };
+        crate::metrics::backups::tests::add_backup(&mut status);
+        let text = text(Some(&status), None);
+        let lines: Vec<&str> = text.lines().filter(|line| line.starts_with("hafen_backup_")).collect();
+        let wanted = [
+            r#"hafen_backup_last_success_timestamp_seconds{kind="vm",vm="web",target="nas"} 7"#,
+            r#"hafen_backup_last_failure_timestamp_seconds{kind="vm",vm="web",target="nas"} 8"#,
+            r#"hafen_backup_overdue{kind="vm",vm="web",target="nas"} 1"#,
+        ];
+        assert_eq!(lines, wanted);
+    }
+
+    #[test]
     fn a_page_with_all_figures_has_the_whole_catalog_and_passes_promtool() {
         let (some, name) = (Some(7), "a\\\"b".to_owned());
         let disks = DiskCounters { bytes: some, operations: some, time_us: some };

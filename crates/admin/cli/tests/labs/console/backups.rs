@@ -1,4 +1,4 @@
-//! Snapshots, the move of a disk, backups and restores through the API. The VM stays off, so it costs little.
+//! Snapshots, the move of a disk, backups and restores through the API. Only the test restore boots a VM, so it costs little.
 
 use hafen_test_support::require_program;
 use serde_json::{Value, json};
@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use super::tokens::Program;
 use super::{Console, eventually};
 use crate::fixture::Fixture;
+use crate::support::guest;
 
 const SECRET: &str = "rowan";
 
@@ -132,6 +133,31 @@ fn a_lost_vm_comes_back_with_its_settings(fixture: &Fixture, admin: &Program<'_>
     assert_eq!(admin.get("backup-targets/nas/backups"), before);
 }
 
+fn a_restore_in_place_brings_the_data_back(fixture: &Fixture, admin: &Program<'_>) {
+    let old = disk_of(admin, "web")["path"].take();
+    fixture.run("host1", &format!("qemu-io -c 'write -P 7 64k 64k' {old}"));
+    admin.does(
+        "POST /api/v2/restores?wait=50",
+        &json!({ "vm": "web", "in_place": true, "delete_replaced": true }),
+    );
+    has_the_data(fixture, admin, "web");
+    fixture.run("host1", &format!("test ! -e {old}"));
+}
+
+fn a_test_restore_comes_up(fixture: &Fixture, admin: &Program<'_>) {
+    let kernel = fixture.lab.layout().guest().join("writer");
+    std::fs::copy(guest().expect("the guests").join("writer"), &kernel).expect("guest/build.sh makes it");
+    let vm = json!({ "state": "stopped", "hypervisor": "kvm", "memory_mib": 16, "kernel": kernel, "disks": [{ "pool": "fast", "size_mib": 20 }] });
+    admin.does("PUT /api/v2/vms/writer?wait=50", &vm);
+    admin.does("POST /api/v2/backups?wait=50", &json!({ "vms": ["writer"] }));
+    let done = admin.does("POST /api/v2/test-restores?wait=50", &json!({ "vm": "writer" }));
+    assert_eq!(done["task"]["state"], "succeeded", "{done}");
+    eventually("the status has the test restore", || {
+        let is_passed = |job: &Value| job["kind"] == "test-restore" && job["last_good_ms"].is_u64();
+        admin.get("backup-status")["jobs"].as_array().is_some_and(|jobs| jobs.iter().any(is_passed))
+    });
+}
+
 #[test]
 fn full_snapshots_backups_and_restores_work_through_the_api() {
     let Some(fixture) = require_program("restic").then(|| Fixture::cluster(1)).flatten() else { return };
@@ -157,6 +183,8 @@ fn full_snapshots_backups_and_restores_work_through_the_api() {
     a_target_and_a_schedule(&format!("{}/repository", shared.display()), &admin, &viewer);
     a_backup_is_listed_and_restored(&fixture, &admin, &viewer);
     a_lost_vm_comes_back_with_its_settings(&fixture, &admin);
+    a_restore_in_place_brings_the_data_back(&fixture, &admin);
+    a_test_restore_comes_up(&fixture, &admin);
     let records = console.log() + &fixture.run("host1", "hafen task list --json && hafen config history");
     let history = viewer.does("GET /api/v1/history", &Value::Null).to_string();
     assert!(!records.contains(SECRET) && !history.contains(SECRET), "{records}{history}");

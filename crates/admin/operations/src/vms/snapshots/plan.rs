@@ -225,3 +225,39 @@ impl PreparedChange {
         Ok(Plan { kind, disks: NewDisks::of(&self.base, host, sharers, files), overlays, firmware, left })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use hafen_cib::Cib;
+
+    use super::*;
+    use crate::vms::undo::tests::hosts_with;
+
+    fn kvm(disk: &str) -> String {
+        let disk = format!("<disk device='disk'><source {disk}/><target dev='vda'/></disk>");
+        format!("<domain type='kvm'><name>web</name><memory>65536</memory><devices>{disk}</devices></domain>")
+    }
+
+    fn move_to(disk: &str, pool: &str) -> LayerSpec {
+        LayerSpec::MoveDisk { disk: disk.to_owned(), pool: pool.to_owned() }
+    }
+
+    #[test]
+    fn xen_vms_and_drbd_pools_get_no_snapshot_and_no_move() {
+        let snapshot = || LayerSpec::CreateSnapshot { name: "first".to_owned(), description: String::new() };
+        let xen = "name = 'web'\nmemory = 64\ndisk = [ '/pool/a.img,raw,xvda,rw' ]".to_owned();
+        let (in_drbd, in_folder) = (kvm("dev='/dev/hafen/mirror/a'"), kvm("file='/pool/a.img'"));
+        for (text, spec, wanted) in [
+            (&xen, snapshot(), "need KVM"),
+            (&xen, move_to("xvda", "/other"), "need KVM"),
+            (&in_drbd, snapshot(), "because it is in a drbd pool"),
+            (&in_drbd, move_to("vda", "/other"), "because it is in a drbd pool"),
+            (&in_folder, move_to("vda", "/dev/hafen/mirror"), "a drbd pool cannot take"),
+        ] {
+            let vm = VmDefinition::parse(text).expect("a VM");
+            let mut change = PreparedChange::unchanged(Cib::new(), hosts_with(Some(&vm)));
+            let refusal = change.plan_layers("web", &vm, &spec).expect_err("refused").to_string();
+            assert!(refusal.contains(wanted), "{spec:?} of {text}: {refusal}");
+        }
+    }
+}
