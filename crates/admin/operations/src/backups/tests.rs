@@ -255,7 +255,8 @@ fn a_missing_backup_of_the_configuration_is_named_in_words() {
 fn submitted<P: Procedure>(cib: &Cib, successes: &[(JobKind, u64)]) -> Vec<P> {
     let mut status = StatusReport { host: "a".to_owned(), quorate: true, ..status() };
     for &(kind, at_s) in successes {
-        let record = JobRecord::default().succeeded(at_s, at_s);
+        let mut record = JobRecord::default().succeeded(at_s, at_s);
+        record.since_s = Some(at_s);
         publish(&mut status, 0, attribute(&Job::new(kind, "web", "nas")), Some(record));
     }
     let folder = tempfile::tempdir().unwrap();
