@@ -149,8 +149,9 @@ impl Cluster {
         let mut change = self.prepare()?;
         let old = stored(&change.base, vm)?;
         self.must_all_keep_chains()?;
-        change.must_know_all_releases()?;
         let plan = change.plan_layers(vm, &old, spec)?;
+        // Starting a host is no use if the VM cannot have this change at all.
+        change.must_know_all_releases()?;
         let lost = if let LayerSpec::RevertSnapshot { name } = spec {
             later_snapshots(&old, name)
         } else {
