@@ -191,7 +191,7 @@ fn full_everything_is_read_after_30_days_and_on_request() {
         fs::write(&record, last.to_string()).expect("written");
         fixture.back_up(true, || Ok(())).expect("a backup").read_bytes
     };
-    // Only a backup that reads everything begins the 30 days anew.
+    // Only a backup that reads everything restarts the 30 days.
     assert_eq!([29, 1, 0].map(|days| read_after(&fixture, days)), [4 * MIB, 13 * MIB, 4 * MIB]);
     fixture.is_full = true;
     assert_eq!(read_after(&fixture, 0), 13 * MIB);
