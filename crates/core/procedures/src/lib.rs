@@ -11,4 +11,5 @@ pub mod migrate;
 pub mod power;
 pub mod restart;
 pub mod restore;
+pub mod selftest;
 pub mod stopwatch;

@@ -1,0 +1,3 @@
+//! The steps of `hafen selftest`, and its result.
+
+pub mod report;
