@@ -53,6 +53,7 @@ mod restart;
 mod rewriting;
 mod rights;
 pub mod self_fencing;
+pub mod selftest;
 mod site_tasks;
 mod snapshot;
 mod switches;

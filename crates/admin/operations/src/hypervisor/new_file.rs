@@ -65,6 +65,8 @@ pub enum Content {
         origin: Origin,
         checksum: Option<Checksum>,
     },
+    /// A raw disk with the program of the selftest's VM.
+    Selftest,
 }
 
 /// The place that an image is read from.
@@ -143,6 +145,7 @@ impl NewFile {
             }
             (Content::Converted { source, format }, _) => format!("Copy {source} to {path} ({format})."),
             (Content::Restored { source, .. }, _) => format!("Restore {} to {path}.", source.item),
+            (Content::Selftest, _) => format!("Make the disk {path} of {size} with Hafen's test program."),
             (Content::Exact { source, .. }, _) => format!("Copy {source} to {path}."),
             (Content::Image { origin: url @ Origin::Url { .. }, .. }, _) => {
                 format!("Download {url} to {path}.")

@@ -9,7 +9,7 @@ use hafen_vm_definition::{DiskFormat, Drive, Hypervisor, PathRole, Requirement, 
 use super::disks::unused_path;
 use super::host_fit::Fit;
 use super::{DiskSource, DiskSpec, PreparedChange, Storage, refuse};
-use crate::hypervisor::{HostSupport, NewFile};
+use crate::hypervisor::{Content, HostSupport, NewFile};
 use crate::pools::pools;
 use crate::problems::names;
 use crate::{Failure, images};
@@ -168,7 +168,7 @@ impl PreparedChange {
                 Some((image.source(), Some(image.mib())))
             }
             DiskSource::Foreign { image, mib } => Some(((**image).clone(), *mib)),
-            DiskSource::Empty | DiskSource::Existing(_) => None,
+            DiskSource::Empty | DiskSource::Existing(_) | DiskSource::Selftest => None,
         };
         let name = format!("{stem}.{}", if format == DiskFormat::Qcow2 { "qcow2" } else { "img" });
         let path = match &disk.pool {
@@ -181,6 +181,10 @@ impl PreparedChange {
         }
         match (source, disk.mib) {
             (None, None) => refuse("an empty disk needs a size"),
+            (None, Some(mib)) if disk.source == DiskSource::Selftest => Ok(NewFile {
+                content: Content::Selftest,
+                ..NewFile::empty(path, mib, format, storage.is_thin)
+            }),
             (None, Some(mib)) => Ok(NewFile::empty(path, mib, format, storage.is_thin)),
             (Some((image, Some(least))), Some(mib)) if mib < least => refuse(format!(
                 "{image} needs a disk of at least {}, not {}",

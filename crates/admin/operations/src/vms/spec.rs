@@ -19,6 +19,8 @@ pub enum DiskSource {
     Image(String),
     /// A copy of an image from outside, which has been inspected. `mib` is the size that a guest sees, if that is known.
     Foreign { image: Box<ForeignImage>, mib: Option<u64> },
+    /// The program of the selftest's VM. The disk must be raw.
+    Selftest,
 }
 
 /// The spec of a disk that a VM gets.
