@@ -45,6 +45,8 @@ pub(super) struct Health {
     queued: BTreeMap<String, (HostId, u64, u64)>,
     /// For each VM whose fail-back has begun: the operations that are left.
     fail_backs: BTreeMap<String, Vec<(HostId, OperationName)>>,
+    /// For each VM whose last migration began before the first outage: the operations that are left.
+    early_migrations: BTreeMap<String, Vec<(HostId, OperationName)>>,
 }
 
 impl Health {
@@ -58,6 +60,7 @@ impl Health {
             vms: vms.collect(),
             queued: BTreeMap::new(),
             fail_backs: BTreeMap::new(),
+            early_migrations: BTreeMap::new(),
         }
     }
 
@@ -82,6 +85,17 @@ impl Health {
             !matches!(kind, Some(OutageKind::NoCarrier | OutageKind::Flapping(_) | OutageKind::Isolated))
         })
     }
+}
+
+/// Returns the operations that follow a `migrate_to`.
+fn rest_of_migration(order: &Execute, target: HostId) -> Vec<(HostId, OperationName)> {
+    vec![(target, OperationName::MigrateFrom), (order.host, OperationName::Stop)]
+}
+
+/// Removes an operation from those that are expected, and returns whether it was among them.
+fn take_operation(left: &mut Vec<(HostId, OperationName)>, order: &Execute) -> bool {
+    let at = left.iter().position(|(host, task)| *host == order.host && *task == order.task);
+    at.map(|at| left.remove(at)).is_some()
 }
 
 impl World {
@@ -250,27 +264,38 @@ impl World {
     fn follows_fail_back(&mut self, order: &Execute) -> bool {
         let (now_ms, vm) = (self.now_ms(), &order.resource);
         if let Some(left) = self.health.fail_backs.get_mut(vm) {
-            let at = left.iter().position(|(host, task)| *host == order.host && *task == order.task);
-            return at.map(|at| left.remove(at)).is_some();
+            return take_operation(left, order);
         }
-        let name = migration_target(order).filter(|_| order.task == OperationName::MigrateTo);
-        let Some(target) = self.hosts.values().find(|one| Some(one.uname.as_str()) == name) else {
-            return false;
-        };
+        let Some(target) = self.destination(order).and_then(|id| self.hosts.get(&id)) else { return false };
         let is_late = target.boot > 1 && target.powered_us / 1000 + FAILS_BACK_WITHIN_MS > FIRST_OUTAGE_MS;
         let reads = |host: HostId| self.health.storage_outage(host, vm, now_ms).is_none();
         let fails_back =
             is_late && reads(order.host) && reads(target.id) && self.is_drawn_to(vm, &target.uname);
         if fails_back {
-            let left = vec![(target.id, OperationName::MigrateFrom), (order.host, OperationName::Stop)];
-            self.health.fail_backs.insert(vm.clone(), left);
+            self.health.fail_backs.insert(vm.clone(), rest_of_migration(order, target.id));
         }
         fails_back
     }
 
+    /// Whether an operation completes a migration that began before the first outage, which therefore cannot be its cause.
+    fn completes_early_migration(&mut self, order: &Execute) -> bool {
+        let vm = &order.resource;
+        if let Some(target) = self.destination(order).filter(|_| self.now_ms() < FIRST_OUTAGE_MS) {
+            self.health.early_migrations.insert(vm.clone(), rest_of_migration(order, target));
+        }
+        self.health.early_migrations.get_mut(vm).is_some_and(|left| take_operation(left, order))
+    }
+
+    /// Returns the target of a `migrate_to`.
+    fn destination(&self, order: &Execute) -> Option<HostId> {
+        let name = migration_target(order).filter(|_| order.task == OperationName::MigrateTo)?;
+        self.hosts.values().find(|one| one.uname == name).map(|one| one.id)
+    }
+
     fn check_operation(&mut self, profile: Profile, order: &Execute) {
         let (now_ms, vm, host) = (self.now_ms(), &order.resource, order.host);
-        if now_ms < FIRST_OUTAGE_MS
+        if profile == Profile::Common && self.completes_early_migration(order)
+            || now_ms < FIRST_OUTAGE_MS
             || order.task == OperationName::Monitor
             || !self.health.vms.contains_key(vm)
             || profile == Profile::Common && self.follows_fail_back(order)
@@ -299,9 +324,7 @@ impl World {
             }
             _ => {}
         }
-        let target = migration_target(order).filter(|_| order.task == OperationName::MigrateTo);
-        let target = self.hosts.values().find(|one| Some(one.uname.as_str()) == target).map(|one| one.id);
-        let taker = target.or((order.task == OperationName::Start).then_some(host));
+        let taker = self.destination(order).or((order.task == OperationName::Start).then_some(host));
         let outage = taker.and_then(|taker| self.health.storage_outage(taker, vm, now_ms));
         if profile == Profile::Storage && outage.is_some_and(|(_, span)| now_ms >= span.start + LAG_MS) {
             self.violate(
