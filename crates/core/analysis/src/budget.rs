@@ -1,5 +1,7 @@
 //! Estimates the recovery time after the loss of a host, from the configured timeouts and the measured durations.
 
+mod tested;
+
 use std::collections::BTreeMap;
 
 use hafen_cib::Cib;
@@ -8,6 +10,7 @@ use hafen_cib::views::{FencingDevice, LEASE_DEVICE, LrmOperation, NodeState};
 use hafen_scheduler::cluster::Task;
 use hafen_scheduler::{Action, ActionKind, Options, Plan, schedule};
 
+pub use self::tested::{Tested, TestedFailover, TestedStart};
 use crate::host_loss::remote::{is_managed, without_offline_remotes};
 use crate::host_loss::{LossKind, without_host};
 use crate::view::ClusterView;
@@ -27,6 +30,14 @@ pub struct Timings {
     pub fencing_seen_ms: BTreeMap<String, u64>,
     /// Duration of the last start of each resource. A migration removes the start from the CIB's history.
     pub start_seen_ms: BTreeMap<String, u64>,
+    pub tested: Tested,
+}
+
+impl Timings {
+    fn fencing_ms(&self, uname: &str) -> Option<u64> {
+        let tested_ms = self.tested.failovers.get(uname).map(|one| one.fence_ms);
+        tested_ms.or_else(|| self.fencing_seen_ms.get(uname).copied())
+    }
 }
 
 /// The kind of a part of the recovery time.
@@ -59,6 +70,8 @@ pub struct RecoveryStep {
     pub duration_ms: u64,
     /// Whether the duration was measured. Otherwise it is derived from the settings.
     pub seen: bool,
+    /// When `hafen selftest` measured it, in milliseconds since the Unix epoch.
+    pub tested_at_ms: Option<u64>,
 }
 
 /// A sequence of parts.
@@ -90,7 +103,8 @@ pub struct Recovery {
     pub host: String,
     /// The expected time. It uses measured durations where they exist, and the configured limits elsewhere.
     pub expected: RecoveryPath,
-    /// The longest time that the settings allow, if every step succeeds at the last moment.
+    /// The longest time that the settings allow, if every step succeeds at the last moment. If the measurements are
+    /// longer, it is the expected time.
     pub worst: RecoveryPath,
 }
 
@@ -145,13 +159,15 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
             begin.push(stop);
             Fencing::default()
         }
-        None => Fencing::of(cib, uname, timings, &mut gaps),
+        None => Fencing::of(cib, uname, timings, &mut gaps).with(timings.tested.failovers.get(uname)),
     };
     let seen = starts_seen(cib, timings);
+    let noticed = timings.tested.failovers.get(uname).and_then(|one| one.detection()).map(|part| vec![part]);
     let walk = |worst: bool| {
+        let begin = noticed.as_ref().filter(|_| !worst).unwrap_or(&begin);
         let first = if worst { &fencing.worst } else { &fencing.expected }.iter().filter(|_| is_remote);
         let begin = RecoveryPath::of(begin.iter().chain(first).cloned().collect());
-        longest_chains(&plan, &begin, |action| step(action, uname, &fencing, &seen, worst))
+        longest_chains(&plan, &begin, |action| step(action, uname, &fencing, &seen, &timings.tested, worst))
     };
     let (expected, worst) = (walk(false), walk(true));
     let mut recoveries: Vec<Recovery> = Vec::new();
@@ -170,7 +186,7 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
             resource: resource.long_id.clone().unwrap_or_else(|| resource.id.clone()),
             host: node.uname.clone(),
             expected: expected.clone(),
-            worst: worst.clone(),
+            worst: if expected.total_ms > worst.total_ms { expected } else { worst }.clone(),
         });
     }
     recoveries.sort_by(|left, right| {
@@ -220,7 +236,14 @@ fn unanswered(
 }
 
 fn setting_part(kind: RecoveryStepKind, what: &str, setting: &str, duration_ms: u64) -> RecoveryStep {
-    RecoveryStep { kind, what: what.to_owned(), setting: setting.to_owned(), duration_ms, seen: false }
+    RecoveryStep {
+        kind,
+        what: what.to_owned(),
+        setting: setting.to_owned(),
+        duration_ms,
+        seen: false,
+        tested_at_ms: None,
+    }
 }
 
 /// The expected and worst-case parts of fencing one host.
@@ -290,7 +313,7 @@ impl Fencing {
             ));
         } else if levels.is_empty() {
             gaps.push(format!("no fence device targets {uname}, so its resources are never recovered"));
-        } else if let Some(&seen_ms) = timings.fencing_seen_ms.get(uname) {
+        } else if let Some(seen_ms) = timings.fencing_ms(uname) {
             // The measured time includes the devices' delays, but not `priority-fencing-delay`.
             expected.retain(|part| part.what == "priority-fencing-delay");
             let ids: Vec<&str> = levels.first().into_iter().flatten().map(|device| device.id()).collect();
@@ -300,6 +323,16 @@ impl Fencing {
         }
         worst.extend(lease_ms.map(lease_part));
         Fencing { expected, worst }
+    }
+
+    /// Applies a measured failover. The last expected part is then the fencing itself, by whichever way.
+    fn with(mut self, tested: Option<&TestedFailover>) -> Fencing {
+        if let Some(tested) = tested
+            && let Some(part) = self.expected.pop_if(|part| part.kind == RecoveryStepKind::Fencing)
+        {
+            self.expected.push(tested.fencing(part));
+        }
+        self
     }
 }
 
@@ -376,6 +409,7 @@ fn step(
     uname: &str,
     fencing: &Fencing,
     seen: &BTreeMap<(String, String), u64>,
+    tested: &Tested,
     worst: bool,
 ) -> Vec<RecoveryStep> {
     match &action.kind {
@@ -393,13 +427,15 @@ fn step(
                 _ => RecoveryStepKind::Other,
             };
             let took = seen.get(&(resource.id.clone(), task.to_string())).copied().filter(|_| !worst);
-            vec![RecoveryStep {
+            let part = RecoveryStep {
                 kind,
                 what: format!("{task} of {}", resource.id),
                 setting: format!("timeout of {task} of {}", resource.id),
                 duration_ms: took.unwrap_or(*timeout_ms),
                 seen: took.is_some(),
-            }]
+                tested_at_ms: None,
+            };
+            vec![if worst { part } else { tested.start(action, part) }]
         }
         // Recurring monitors run in parallel with later actions, and pseudo-actions take no time. The rest is the cluster's own
         // bookkeeping.
