@@ -218,19 +218,19 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
             statements(cib, &format!("order {id}-after-initiator Mandatory: {INITIATOR} {clone}"))?;
         }
     }
-    wait_for_nfs(cib);
+    wait_for_mounts(cib);
     san::keep_off(site, cib)
 }
 
-/// Makes the cluster ignore failed monitors of the NFS pools, unless the user has set `on-fail`. These monitors hang on all hosts
-/// while the server is down. A recovery would stop VMs that could wait for the server, and its unmount would hang too and get the
-/// hosts fenced.
-fn wait_for_nfs(cib: &mut Cib) {
-    let is_nfs_pool = |one: &Resource<'_>| {
-        one.instance_attribute("fstype") == Some("nfs")
+/// Makes the cluster ignore failed monitors of the NFS and OCFS2 pools, unless the user has set `on-fail`. These monitors can hang on
+/// all hosts, while the NFS server is down or OCFS2 waits for the fencing of a lost host. A recovery would stop VMs that could
+/// wait, and its unmount would hang too and get the hosts fenced.
+fn wait_for_mounts(cib: &mut Cib) {
+    let is_mount = |one: &Resource<'_>| {
+        matches!(one.instance_attribute("fstype"), Some("nfs" | "ocfs2"))
             && top(*one).element().attribute("description") == Some(MARK)
     };
-    let operations = cib.primitives().filter(is_nfs_pool).filter_map(|one| one.element().child("operations"));
+    let operations = cib.primitives().filter(is_mount).filter_map(|one| one.element().child("operations"));
     let monitors: Vec<_> = operations
         .flat_map(|all| all.children_named("op"))
         .filter(|op| op.attribute("name") == Some("monitor") && op.attribute("on-fail").is_none())

@@ -168,8 +168,21 @@ fn the_other_hosts_wait_for_the_san_and_are_not_restarted_when_it_moves() {
 
 #[test]
 fn nothing_is_stopped_while_an_nfs_server_is_away() {
-    let site =
-        site("[pool.images]\ntype = \"directory\"\npath = \"/srv/images\"\nnfs = \"10.0.0.13:/export\"\n");
+    assert_timeouts_stop_nothing(
+        "[pool.images]\ntype = \"directory\"\npath = \"/srv/images\"\nnfs = \"10.0.0.13:/export\"\n",
+    );
+}
+
+#[test]
+fn nothing_is_stopped_while_ocfs2_hangs() {
+    assert_timeouts_stop_nothing(
+        "[lun.images]\nwwid = \"36\"\n[pool.images]\ntype = \"ocfs2\"\nlun = \"images\"\npath = \"/srv/images\"\n",
+    );
+}
+
+/// Lets the monitor of the pool `images` time out on both hosts, also in a configuration of the previous release.
+fn assert_timeouts_stop_nothing(text: &str) {
+    let site = site(text);
     let online = r#"<status><node_state id="1" uname="host1" in_ccm="true" crmd="online" join="member" expected="member"/>
         <node_state id="2" uname="host2" in_ccm="true" crmd="online" join="member" expected="member"/></status>"#;
     let xml = cib().to_xml().replace("<status/>", online).replace("<cib ", r#"<cib have-quorum="1" "#);
