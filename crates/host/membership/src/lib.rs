@@ -9,6 +9,7 @@ pub mod files;
 pub mod init;
 pub mod interrupted;
 pub mod join;
+pub mod joiner_release;
 pub mod leave;
 pub mod link;
 pub mod measure;

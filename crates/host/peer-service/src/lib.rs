@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use hafen_membership::{change, rejoin, remote_admit, renewal, running, synced_files};
+use hafen_membership::{change, joiner_release, rejoin, remote_admit, renewal, running, synced_files};
 use hafen_peer::calls::{Echo, OfferConfiguration};
 use hafen_peer::pki::Authority;
 use hafen_peer::request::{FileContent, JoinReply, JoinRequest, Joiner, Welcome};
@@ -114,6 +114,7 @@ impl PeerHandler {
         match &request {
             JoinRequest::Join(_) => {
                 let cib = local_daemon::cluster(&host).ok().and_then(|mut cluster| cluster.cib(false).ok());
+                joiner_release::must_keep_chains(joiner, cib.as_ref())?;
                 cib.map_or(Ok(()), |cib| remote_admit::must_manage_nodes(joiner, &cib))?;
                 let node = new_node(&host, &conf, joiner, admission.id)?;
                 let welcome = welcome(&host, &conf, &node, joiner)?;
