@@ -6,6 +6,7 @@ use hafen_peer::request::facts::WatchdogFacts;
 
 use super::*;
 
+mod drain;
 mod facts;
 mod fencing;
 

@@ -15,6 +15,8 @@ use crate::{CheckInput, CheckResults, Level, Topic};
 const KEEPALIVE_MAXIMUM_S: u64 = 20;
 /// Days before a certificate expires at which the warning begins.
 const EXPIRY_NOTICE_DAYS: i64 = 30;
+/// Longest `drain-timeout` that leaves the remaining VMs time to shut down before systemd forces a reboot, after 30 minutes.
+const DRAIN_MAXIMUM_MINUTES: u64 = 25;
 
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let survey = &situation.vms;
@@ -22,6 +24,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     migrating.retain(|vm| vm.allow_migrate);
     if let Some(cib) = &situation.cib {
         agents(survey, cib, &migrating, lines);
+        drain_timeout(cib, lines);
         hafen_operations::pitfalls(cib)
             .into_iter()
             .for_each(|(what, fix)| lines.warning(Topic::Vms, what, fix));
@@ -51,6 +54,18 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     expiry(survey, situation.now, level, lines);
     settings(survey, lines);
     leases(survey, lines);
+}
+
+fn drain_timeout(cib: &Cib, lines: &mut CheckResults) {
+    if (1..=DRAIN_MAXIMUM_MINUTES * 60_000).contains(&cib.property_duration_ms("drain-timeout")) {
+        return;
+    }
+    let what = "drain-timeout lets a drain outlast the 30 minutes after which systemd forces a reboot, and kills the remaining VMs";
+    let fix = Fix::set_property("drain-timeout", &format!("{DRAIN_MAXIMUM_MINUTES}min"));
+    let hint = fix.hint(|command| {
+        format!("Run {command}. Reboot a host that needs longer with `hafen node reboot HOST`")
+    });
+    lines.warning(Topic::Vms, what, hint);
 }
 
 fn definitions(survey: &LibvirtSurvey, lines: &mut CheckResults) {
