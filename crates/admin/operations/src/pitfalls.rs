@@ -1,8 +1,11 @@
 //! Dangers to VMs that a cluster tolerates: settings from guides for Pacemaker, and the state of its hosts.
 
+use std::collections::BTreeMap;
+
 use hafen_api::HostReport;
 use hafen_cib::Cib;
-use hafen_vm_config::{VirtualMachine, VmAgent, virtual_machines};
+use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machines};
+use hafen_vm_definition::VmDefinition;
 
 /// The node attribute in which a host reports local conditions that can let a resource run twice, or that hold up a VM, one per line.
 pub const HOST_DANGERS: &str = "#dangers";
@@ -44,4 +47,77 @@ pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
         all.push((what.to_owned(), "Remove that property"));
     }
     all
+}
+
+/// A VM that has a second resource, and so can run twice.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DuplicateVm {
+    /// The problem, without a full stop.
+    pub what: String,
+    /// False if only a file's name suggests it, since the file may define a VM with another name.
+    pub is_certain: bool,
+}
+
+/// Returns the VMs that have a second resource. No file is read.
+#[must_use]
+pub fn duplicate_vms(cib: &Cib) -> Vec<DuplicateVm> {
+    let (mut all, mut unnamed) = (Vec::new(), Vec::new());
+    let mut owners: BTreeMap<String, String> = BTreeMap::new();
+    for VirtualMachine { id, agent, .. } in virtual_machines(cib) {
+        let Some(resource) = cib.resource(&id) else { continue };
+        let stored = || Some(VmDefinition::stored(cib, &id)?.ok()?.name);
+        let name = resource.instance_attribute("name").map(str::to_owned).or_else(stored);
+        let file = agent.file_parameter().and_then(|parameter| resource.instance_attribute(parameter));
+        if name.is_none() && file.is_some() {
+            unnamed.extend(process_name(cib, resource.element()).map(|stem| (id.clone(), stem)));
+        }
+        let marks = name.into_iter().chain(file.map(str::to_owned));
+        let others = marks.filter_map(|mark| owners.insert(mark, id.clone()));
+        if let Some(other) = others.filter(|other| *other != id).min() {
+            let what = format!("{id}: {other} has the same name or file, so this VM can run twice");
+            all.push(DuplicateVm { what, is_certain: true });
+        }
+    }
+    // An import leaves the files of xl where they are, and the imported resource does not name its file.
+    for (id, stem) in unnamed {
+        if let Some(other) = owners.get(&stem).filter(|other| **other != id) {
+            let what = format!("{id}: its file is named after the VM of {other}, which can then run twice");
+            all.push(DuplicateVm { what, is_certain: false });
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn configured(text: &str) -> Cib {
+        let (mut cib, statements) = (Cib::new(), hafen_crm_language::parse(text).expect("a text"));
+        hafen_crm_language::apply(&mut cib, &statements, hafen_crm_language::Mode::Update).expect("it fits");
+        cib
+    }
+
+    #[test]
+    fn a_second_resource_is_found_by_name_by_file_and_by_the_name_of_its_file() {
+        let xml = "<domain type='kvm'><name>web</name><memory>65536</memory><devices/></domain>";
+        let packed = VmDefinition::parse(xml).expect("a domain").packed();
+        let stored = format!("params config=/srv/a.xml meta definition=\"{packed}\"");
+        for (first, second, expected) in [
+            ("params name=web", "params name=web", Some(true)),
+            ("params config=/srv/a.xml", "params xmfile=/srv/a.xml", Some(true)),
+            (stored.as_str(), "params name=web", Some(true)),
+            ("params name=web", "params xmfile=/etc/xen/web.cfg", Some(false)),
+            ("params config=/srv/web.xml", "params name=web", Some(false)),
+            ("params name=web", "params xmfile=/etc/xen/web.cfg name=test", None),
+            ("params config=/srv/a/vm.xml", "params xmfile=/srv/b/vm.cfg", None),
+            ("params name=b", "", None),
+        ] {
+            let text =
+                format!("primitive a ocf:hafen:libvirt {first}\nprimitive b ocf:heartbeat:Xen {second}");
+            let found: Vec<bool> =
+                duplicate_vms(&configured(&text)).iter().map(|one| one.is_certain).collect();
+            assert_eq!(found, Vec::from_iter(expected), "{text}");
+        }
+    }
 }

@@ -16,6 +16,7 @@ pub mod host_facts;
 mod hosts;
 mod links;
 mod patterns;
+mod pitfalls;
 mod quorum;
 mod rights;
 mod self_fencing;
@@ -330,6 +331,7 @@ fn site(situation: &CheckInput, lines: &mut CheckResults) {
 fn protected(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(cib) = &situation.cib else { return };
     patterns::judge(cib, lines);
+    pitfalls::judge(cib, lines);
     rights::judge(cib, &situation.access, lines);
     let gaps = protection(cib, situation.now);
     let unwatched = unwatched(cib);

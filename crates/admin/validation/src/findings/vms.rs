@@ -1,32 +1,14 @@
 //! Finds changes that the cluster would accept, but that harm VMs.
 
-use std::collections::BTreeMap;
-
 use hafen_cib::{Cib, Element};
-use hafen_operations::pitfalls;
+use hafen_operations::{duplicate_vms, pitfalls};
 use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
-
-/// Returns a message for each VM that has a second resource, and so can run twice.
-fn duplicates(cib: &Cib) -> Vec<String> {
-    let (mut all, mut owners) = (Vec::new(), BTreeMap::new());
-    for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
-        let marks = ["name", "xmfile", "config"]
-            .into_iter()
-            .filter_map(|name| cib.resource(&id)?.instance_attribute(name));
-        let others = marks.filter_map(|mark| owners.insert(mark, id.clone()));
-        if let Some(other) = others.filter(|other| *other != id).min() {
-            all.push(format!(
-                "{id}: {other} has the same name or file, so this VM can run twice. To change its agent, use `hafen vm adopt`"
-            ));
-        }
-    }
-    all
-}
 
 /// Returns the duplicate VMs that a change adds.
 pub(crate) fn new_duplicates(before: &Cib, after: &Cib) -> Vec<String> {
-    let known = duplicates(before);
-    duplicates(after).into_iter().filter(|fault| !known.contains(fault)).collect()
+    let known = duplicate_vms(before);
+    let new = duplicate_vms(after).into_iter().filter(|one| !known.contains(one));
+    new.map(|one| format!("{}. To change its agent, use `hafen vm adopt`", one.what)).collect()
 }
 
 /// Returns the faults in a configuration's VMs, colocations and utilization values.
@@ -119,6 +101,10 @@ mod tests {
         for (text, expected) in [
             (format!("{vm}\ngroup g vm\nclone c g"), "several hosts at once"),
             (format!("{vm}\nprimitive old ocf:heartbeat:Xen params name=vm"), "can run twice"),
+            (
+                format!("{vm}\nprimitive old ocf:heartbeat:Xen params xmfile=/etc/xen/vm.cfg"),
+                "can then run twice",
+            ),
             (vm.replace(" meta definition=x", ""), "cannot start again"),
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
             (format!("{vm}\nprimitive daemon systemd:libvirtd"), "Leave it to systemd"),

@@ -1,0 +1,44 @@
+//! Checks for configurations that the cluster accepts, but that can run a VM twice or cost a host.
+
+use hafen_cib::Cib;
+use hafen_operations::duplicate_vms;
+
+use crate::{CheckResults, Level, Topic};
+
+pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
+    for one in duplicate_vms(cib) {
+        let level = if one.is_certain { Level::Error } else { Level::Warning };
+        lines.add(Topic::Vms, level, one.what, "If both resources are for one VM, stop both, and delete one");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns a configuration with resources of `ocf:PROVIDER:TYPE`, each with one parameter.
+    fn with(resources: &[[&str; 4]]) -> Cib {
+        let mut xml = "<cib><configuration><crm_config/><resources>".to_owned();
+        for (number, [provider, kind, name, value]) in resources.iter().enumerate() {
+            xml += &format!(
+                r#"<primitive id="vm{number}" class="ocf" provider="{provider}" type="{kind}"><instance_attributes id="i{number}">
+                <nvpair id="p{number}" name="{name}" value="{value}"/></instance_attributes></primitive>"#
+            );
+        }
+        Cib::parse(&format!("{xml}</resources></configuration></cib>")).expect("a CIB")
+    }
+
+    fn levels(cib: &Cib) -> Vec<Level> {
+        let mut lines = CheckResults::default();
+        judge(cib, &mut lines);
+        lines.0.iter().map(|line| line.level).collect()
+    }
+
+    #[test]
+    fn a_second_resource_for_a_vm_is_reported() {
+        let web = ["hafen", "xen", "name", "web"];
+        assert_eq!(levels(&with(&[web, web])), [Level::Error]);
+        assert_eq!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/web.cfg"]])), [Level::Warning]);
+        assert!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/db.cfg"]])).is_empty());
+    }
+}
