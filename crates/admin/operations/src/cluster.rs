@@ -12,6 +12,7 @@ use hafen_client::{Client, ClientError};
 
 use crate::capacity::admit;
 use crate::consent::{AlwaysConsent, Consent, Danger, fencings_after_maintenance, reconfigured};
+use crate::pitfalls::maintenance_warning;
 use crate::rights::refuse_beyond_role;
 use crate::self_fencing::refuse_short_lease;
 use crate::timing_limits::check_timings;
@@ -369,7 +370,8 @@ fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) 
             return Err(Failure::WouldFence(fencing));
         }
     }
-    let warnings = check_timings(before, after)?;
+    let mut warnings = check_timings(before, after)?;
+    warnings.extend(maintenance_warning(before, after));
     refuse_short_lease(client, before, after)?;
     admit(client, before, after)?;
     warnings.iter().for_each(|text| consent.warn(text));

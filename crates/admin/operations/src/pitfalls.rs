@@ -88,6 +88,24 @@ pub fn duplicate_vms(cib: &Cib) -> Vec<DuplicateVm> {
     all
 }
 
+/// Returns a warning and its fix if the cluster is in maintenance mode while its watchdogs are armed. Users expect that mode to
+/// make work on the network safe.
+#[must_use]
+pub fn watchdogs_in_maintenance(cib: &Cib) -> Option<(&'static str, &'static str)> {
+    let is_armed = cib.property_timeout_ms("stonith-watchdog-timeout") != 0;
+    (is_armed && cib.property_boolean("maintenance-mode")).then_some((
+        "the watchdogs stay armed in maintenance mode, and reset a host with running VMs that loses quorum or its daemon",
+        "Before work that can cause that, disarm them with `hafen fence remove watchdog --force`",
+    ))
+}
+
+/// Returns the warning of [`watchdogs_in_maintenance`] for a change that begins maintenance mode.
+pub(crate) fn maintenance_warning(before: &Cib, after: &Cib) -> Option<String> {
+    let (what, fix) =
+        watchdogs_in_maintenance(after).filter(|_| !before.property_boolean("maintenance-mode"))?;
+    Some(format!("{what}. {fix}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -119,5 +137,20 @@ mod tests {
                 duplicate_vms(&configured(&text)).iter().map(|one| one.is_certain).collect();
             assert_eq!(found, Vec::from_iter(expected), "{text}");
         }
+    }
+
+    #[test]
+    fn the_start_of_maintenance_mode_warns_of_armed_watchdogs() {
+        let cluster = |wait: &str, maintenance: &str| {
+            let mut cib = Cib::new();
+            cib.set_property("stonith-watchdog-timeout", wait);
+            cib.set_property("maintenance-mode", maintenance);
+            cib
+        };
+        let (armed, begun) = (cluster("34s", "false"), cluster("34s", "true"));
+        assert!(maintenance_warning(&armed, &begun).is_some_and(|text| text.contains("stay armed")));
+        assert_eq!(maintenance_warning(&begun, &begun), None, "later changes do not repeat it");
+        assert_eq!(maintenance_warning(&armed, &armed), None);
+        assert_eq!(maintenance_warning(&cluster("0", "false"), &cluster("0", "true")), None);
     }
 }

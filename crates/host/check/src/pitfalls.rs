@@ -1,7 +1,7 @@
 //! Checks for configurations that the cluster accepts, but that can run a VM twice or cost a host.
 
 use hafen_cib::Cib;
-use hafen_operations::duplicate_vms;
+use hafen_operations::{duplicate_vms, watchdogs_in_maintenance};
 
 use crate::{CheckResults, Level, Topic};
 
@@ -9,6 +9,9 @@ pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
     for one in duplicate_vms(cib) {
         let level = if one.is_certain { Level::Error } else { Level::Warning };
         lines.add(Topic::Vms, level, one.what, "If both resources are for one VM, stop both, and delete one");
+    }
+    if let Some((what, fix)) = watchdogs_in_maintenance(cib) {
+        lines.warning(Topic::Watchdog, what, fix);
     }
 }
 
@@ -40,5 +43,14 @@ mod tests {
         assert_eq!(levels(&with(&[web, web])), [Level::Error]);
         assert_eq!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/web.cfg"]])), [Level::Warning]);
         assert!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/db.cfg"]])).is_empty());
+    }
+
+    #[test]
+    fn armed_watchdogs_are_reported_in_maintenance_mode() {
+        let mut cib = Cib::new();
+        cib.set_property("stonith-watchdog-timeout", "34s");
+        assert!(levels(&cib).is_empty());
+        cib.set_property("maintenance-mode", "true");
+        assert_eq!(levels(&cib), [Level::Warning]);
     }
 }
