@@ -1,14 +1,27 @@
 //! Checks for configurations that the cluster accepts, but that can run a VM twice or cost a host.
 
 use hafen_cib::Cib;
+use hafen_fix::Fix;
 use hafen_operations::{duplicate_vms, watchdogs_in_maintenance};
+use hafen_vm_config::{VmAgent, virtual_machines};
 
-use crate::{CheckResults, Level, Topic};
+use crate::{CheckResults, Level, Topic, names};
 
 pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
     for one in duplicate_vms(cib) {
         let level = if one.is_certain { Level::Error } else { Level::Warning };
         lines.add(Topic::Vms, level, one.what, "If both resources are for one VM, stop both, and delete one");
+    }
+    let migrating = virtual_machines(cib).into_iter().filter(|vm| vm.allow_migrate);
+    let old: Vec<String> = migrating.filter(|vm| vm.agent == VmAgent::Xen).map(|vm| vm.id).collect();
+    if let Some(first) = old.first() {
+        let what = format!(
+            "with ocf:heartbeat:Xen, the cluster cannot keep a broken migration from running a VM twice: {}",
+            names(&old)
+        );
+        let hint = Fix::Adopt { vm: first.clone() }
+            .hint(|command| format!("Change the agent while the VM runs: {command}"));
+        lines.warning(Topic::Vms, what, hint);
     }
     if let Some((what, fix)) = watchdogs_in_maintenance(cib) {
         lines.warning(Topic::Watchdog, what, fix);
@@ -52,5 +65,19 @@ mod tests {
         assert!(levels(&cib).is_empty());
         cib.set_property("maintenance-mode", "true");
         assert_eq!(levels(&cib), [Level::Warning]);
+    }
+
+    #[test]
+    fn a_vm_that_migrates_with_the_old_agent_for_xen_is_reported() {
+        for (provider, kind, migrates, expected) in
+            [("heartbeat", "Xen", true, 1), ("heartbeat", "Xen", false, 0), ("hafen", "xen", true, 0)]
+        {
+            let xml = format!(
+                r#"<cib><configuration><resources><primitive id="web" class="ocf" provider="{provider}" type="{kind}">
+                <meta_attributes id="m"><nvpair id="a" name="allow-migrate" value="{migrates}"/></meta_attributes>
+                </primitive></resources></configuration></cib>"#
+            );
+            assert_eq!(levels(&Cib::parse(&xml).expect("a CIB")), vec![Level::Warning; expected], "{xml}");
+        }
     }
 }
