@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::secrets::{IN_FILE, is_secret};
 use hafen_cib::{Cib, Element};
+use hafen_site_config::Site;
 use hafen_sys::tickets::SERVER_USER;
 use hafen_system::{Host, accounts};
 
@@ -62,7 +63,24 @@ fn bans_with_probes(cib: &Cib) -> Vec<String> {
         .collect()
 }
 
+/// Returns the section of the site's own SAN if it has no password, and the site file does not say that this is meant. Earlier
+/// releases set up such SANs.
+fn san_without_password(site: &Site) -> Option<&String> {
+    let (name, _) = site.luns.values().find(|lun| lun.served.is_some())?.san_address.as_ref()?;
+    site.iscsi.get(name).filter(|san| san.chap.is_none() && !san.is_open).map(|_| name)
+}
+
 pub(crate) fn judge(cib: &Cib, access: &AccessFacts, lines: &mut CheckResults) {
+    let site = Site::stored(cib).ok().flatten();
+    if let Some(name) = site.as_ref().and_then(san_without_password) {
+        let what =
+            "the SAN has no password, so anybody who reaches a portal can read and write all disks on it";
+        let hint = format!(
+            "While its VMs are off, add user and password_file to [iscsi.{name}] in the site file, apply it, and reboot their hosts. \
+             To leave the SAN open, add chap = false"
+        );
+        lines.warning(Topic::Protection, what, hint);
+    }
     let mut advise = |what: &str, list: &[String], fix: &str| {
         if !list.is_empty() {
             lines.advice(Topic::Protection, format!("{what}: {}", names(list)), fix);
@@ -125,5 +143,22 @@ mod tests {
             )
             .is_empty()
         );
+    }
+
+    #[test]
+    fn a_san_without_a_password_is_reported_unless_that_is_meant() {
+        let warns = |keys: &str| {
+            let text = format!(
+                "[hosts]\nhost1 = {{ number = 11, role = \"san\" }}\nhost2 = {{ number = 12, role = \"san\" }}\n\
+                 [iscsi.san]\nportals = \"10.0.0.5\"\n{keys}\n[lun.vms]\nnumber = 1\ndisk = \"/dev/sdb\"\nreplication = \"10.0.0.{{n}}\"\n"
+            );
+            let (mut cib, mut lines) = (Cib::new(), CheckResults::default());
+            Site::read(text.as_bytes()).map_err(|why| why.to_string()).expect("a site").store(&mut cib);
+            judge(&cib, &AccessFacts::default(), &mut lines);
+            lines.0.iter().any(|line| line.hint.contains("[iscsi.san]"))
+        };
+        assert!(warns(""));
+        assert!(!warns("chap = false"));
+        assert!(!warns("user = \"hafen\"\npassword_file = \"/etc/hafen/chap\""));
     }
 }
