@@ -8,8 +8,9 @@ use hafen_api::ChangeRecord;
 use hafen_cib::acl::tokens;
 use hafen_cib::merge::{Conflict, ObjectChange, merge, touched};
 use hafen_cib::{Cib, Element, Patchset};
-use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
 
+use crate::pitfalls::harm_of_undo;
+use crate::selftest::measured;
 use crate::{Cluster, Failure, conforms, released_texts};
 
 /// The daemon records a change shortly after it takes effect. These are the limit of reads of the history, and the pause between
@@ -107,7 +108,10 @@ impl Cluster {
     ) -> Result<ChangeRecord, Failure> {
         let (later, record) = to_undo(records, version)?;
         let version = &record.version;
-        let (mut before, after) = states_around(present.clone(), later, record)?;
+        let (mut before, mut after) = states_around(present.clone(), later, record)?;
+        // Measurements are facts, so the present ones stay, even if the change had loaded others.
+        measured::remove_all(&mut before);
+        measured::remove_all(&mut after);
         if tokens::keep(&after, &mut before) && touched(&before, &after).is_empty() {
             return Err(Failure::Machine(format!(
                 "the change to {version} added or revoked an API token, which only `hafen api-token` does. \
@@ -122,8 +126,7 @@ impl Cluster {
         }
         self.set_origin(released_texts::origin_of_undo(self.origin(), version));
         self.change(|cib| {
-            let (was_valid, vms) = (conforms(cib), virtual_machines(cib));
-            let defined: Vec<_> = cib.primitives().filter(|one| one.meta(DEFINITION).is_some()).map(|one| one.id().to_owned()).collect();
+            let was_valid = conforms(cib);
             let unchanged = cib.clone();
             merge(&after, &before, cib).map_err(|conflicts| Failure::ChangedAgain {
                 version: version.clone(),
@@ -133,14 +136,7 @@ impl Cluster {
             if *cib == unchanged {
                 return Err(Failure::NothingLeft(version.clone()));
             }
-            for vm in vms.iter().filter(|vm| vm.should_run) {
-                let why = match virtual_machine(cib, &vm.id) {
-                    Some(then) if then.agent != vm.agent => format!("another agent would restart {}. Stop it first", vm.id),
-                    None if defined.contains(&vm.id) => {
-                        format!("{0} would be shut down, and lose its definition. If that is meant, use `hafen vm delete {0}`", vm.id)
-                    }
-                    _ => continue,
-                };
+            if let Some(why) = harm_of_undo(&unchanged, cib) {
                 return Err(Failure::Machine(format!("the change to {version} cannot be undone: {why}")));
             }
             if was_valid && !conforms(cib) {

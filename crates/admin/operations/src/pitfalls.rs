@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_api::HostReport;
 use hafen_cib::Cib;
-use hafen_vm_config::{VirtualMachine, VmAgent, process_name, virtual_machines};
+use hafen_vm_config::{DEFINITION, VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
 use hafen_vm_definition::VmDefinition;
 
 /// The node attribute in which a host reports local conditions that can let a resource run twice, or that hold up a VM, one per line.
@@ -106,6 +106,28 @@ pub(crate) fn maintenance_warning(before: &Cib, after: &Cib) -> Option<String> {
     Some(format!("{what}. {fix}"))
 }
 
+/// Returns why an undo would interrupt a VM that should run, or leave it unable to start.
+pub(crate) fn harm_of_undo(before: &Cib, after: &Cib) -> Option<String> {
+    let is_defined = |cib: &Cib, id: &str| cib.resource(id).is_some_and(|one| one.meta(DEFINITION).is_some());
+    virtual_machines(before).iter().filter(|vm| vm.should_run).find_map(|vm| {
+        let id = &vm.id;
+        let loses_definition = is_defined(before, id) && !is_defined(after, id);
+        let Some(then) = virtual_machine(after, id) else {
+            return loses_definition.then(|| {
+                format!("{id} would be shut down, and lose its definition. If that is meant, use `hafen vm delete {id}`")
+            });
+        };
+        if then.agent != vm.agent {
+            return Some(format!("another agent would restart {id}. Stop it first"));
+        }
+        // An import renames libvirt's own file on all hosts.
+        let file = after.resource(id)?.instance_attribute("config")?;
+        (loses_definition && file.starts_with("/etc/libvirt/")).then(|| {
+            format!("{id} could not start or fail over, because its import has renamed {file}. To change it, use `hafen vm edit {id}`")
+        })
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -152,5 +174,27 @@ mod tests {
         assert_eq!(maintenance_warning(&begun, &begun), None, "later changes do not repeat it");
         assert_eq!(maintenance_warning(&armed, &armed), None);
         assert_eq!(maintenance_warning(&cluster("0", "false"), &cluster("0", "true")), None);
+    }
+
+    #[test]
+    fn an_undo_of_an_import_or_an_adoption_leaves_the_vm_able_to_run() {
+        let vm = |agent: &str, folder: &str, meta: &str| {
+            configured(&format!(
+                "primitive web ocf:{agent} params config={folder}/web.xml meta priority=1 {meta}"
+            ))
+        };
+        let (own, imported) = ("hafen:libvirt", "definition=x");
+        for (before, after, expected) in [
+            (vm(own, "/srv", imported), Cib::new(), Some("would be shut down")),
+            (vm(own, "/srv", ""), vm("heartbeat:VirtualDomain", "/srv", ""), Some("another agent")),
+            (vm(own, "/etc/libvirt/qemu", imported), vm(own, "/etc/libvirt/qemu", ""), Some("has renamed")),
+            (vm(own, "/etc/libvirt/qemu", imported), vm(own, "/etc/libvirt/qemu", "definition=y"), None),
+            (vm(own, "/srv", imported), vm(own, "/srv", ""), None),
+            (vm(own, "/srv", "definition=x target-role=Stopped"), Cib::new(), None),
+        ] {
+            let harm = harm_of_undo(&before, &after);
+            assert_eq!(harm.is_some(), expected.is_some(), "{harm:?}");
+            assert!(harm.zip(expected).is_none_or(|(text, part)| text.contains(part)), "{expected:?}");
+        }
     }
 }
