@@ -1,7 +1,7 @@
 <script lang="ts">
   import { ticks } from '../model/checks';
   import { buttonFor, withoutCommands } from '../model/fixes';
-  import { duration } from '../model/format';
+  import { clock, duration } from '../model/format';
   import type { Schemas } from '../model/types';
   import Coded from './Coded.svelte';
   import Fix from './Fix.svelte';
@@ -11,6 +11,11 @@
   const PHASES: Record<string, string> = { detection: 'Detection', fencing: 'Fencing', start: 'Start', other: 'Other' };
   const marks = $derived(ticks(Math.max(0, ...recoveries.map((one) => one.expected_ms))));
   const percent = (ms: number) => ms / 10 / (marks.at(-1) ?? 1);
+
+  function source(part: Schemas['PartOfRecovery']): string {
+    if (part.tested_at_ms != null) return `Selftest, ${clock(part.tested_at_ms, Date.now())}`;
+    return part.is_seen ? 'Measured' : 'Timeout';
+  }
 
   function summary(one: Schemas['Recovery']): string {
     if (one.ends_quorum) return 'Quorum would be lost, so nothing restarts';
@@ -43,7 +48,7 @@
             <tr>
               <td>{PHASES[part.phase]}</td>
               <td>{part.what}</td>
-              <td>{part.is_seen ? 'Measured' : 'Timeout'}</td>
+              <td>{source(part)}</td>
               <td class="number">{(part.duration_ms / 1000).toFixed(1)} s</td>
             </tr>
           {/each}
@@ -55,6 +60,7 @@
       <p class="advice"><span><Coded text={prose || one.advice} /></span><Fix remedy={one.remedy} /></p>
     {/if}
     {#each one.gaps as gap, at (at)}<p class="advice soft">Not included: {gap}.</p>{/each}
+    {#each one.measured ?? [] as text, at (at)}<p class="advice soft">{text}</p>{/each}
   </details>
 {/each}
 <div class="scale" aria-hidden="true">

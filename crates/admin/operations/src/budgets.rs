@@ -1,13 +1,17 @@
 //! Failover budgets: how long it takes until all resources of a lost host run again.
 
-use hafen_analysis::budget::{Budget, RecoveryStep, RecoveryStepKind, Timings, budget};
+use hafen_analysis::budget::{
+    Budget, RecoveryStep, RecoveryStepKind, Tested, TestedStart, Timings, budget, levels_for,
+};
 use hafen_api::{FenceOutcome, FenceRecord, ProofLevel, StatusReport, lease_timings};
 use hafen_cib::Cib;
 use hafen_fix::{Fix, Hint};
 use hafen_scheduler::{ResourceStatus, resource_statuses};
+use hafen_vm_config::virtual_machines;
 
 use crate::cluster::now;
 use crate::self_fencing::LeaseFacts;
+use crate::selftest::measured::{self, Times};
 use crate::{Cluster, DetectionTimes, Failure};
 
 /// Limit of names in the list of resources that stay down.
@@ -65,10 +69,12 @@ pub(crate) fn budgets_of(
         .iter()
         .filter(|one| one.outcome == FenceOutcome::Succeeded && one.proof != Some(ProofLevel::Human));
     timings.fencing_seen_ms = by_device
+        .filter(|one| began_with_first_level(cib, one))
         .filter_map(|one| Some((one.target.clone(), one.ended_ms?.saturating_sub(one.began_ms))))
         .collect();
     timings.start_seen_ms =
         status.resources.iter().filter_map(|one| Some((one.id.clone(), one.start_took_ms?))).collect();
+    timings.tested = tested(cib, measured::detection_ms(detection), fencings, hosts);
     let mut budgets: Vec<Budget> =
         hosts.iter().filter_map(|host| budget(cib, now(), host, &timings)).collect();
     let resources = resource_statuses(cib, now());
@@ -84,6 +90,33 @@ pub(crate) fn budgets_of(
         }
     }
     budgets
+}
+
+/// Whether a fencing went the way that the next one would go. `hafen selftest` also tries the later levels alone.
+fn began_with_first_level(cib: &Cib, fencing: &FenceRecord) -> bool {
+    let levels = levels_for(cib, &fencing.target);
+    let is_first = |id: &str| levels.first().into_iter().flatten().any(|device| device.id() == id);
+    fencing.tried.iter().any(|attempt| is_first(&attempt.device))
+}
+
+/// Returns what `hafen selftest` has measured that bears on the loss of these hosts.
+fn tested(cib: &Cib, detection_ms: u64, fencings: &[FenceRecord], hosts: &[&str]) -> Tested {
+    let all = measured::read(cib, detection_ms);
+    if all.is_empty() {
+        return Tested::default();
+    }
+    let failovers = hosts.iter().filter_map(|host| {
+        let host = cib.configured_node(host)?.uname();
+        Some((host.to_owned(), measured::first_failover(cib, &all, fencings, host)?))
+    });
+    let starts = all.iter().filter_map(|one| match one.times {
+        Times::Start { duration_ms } => {
+            Some((one.host.clone(), TestedStart { at_ms: one.at_ms, duration_ms }))
+        }
+        _ => None,
+    });
+    let vms = virtual_machines(cib).iter().map(|vm| vm.id.clone()).collect();
+    Tested { failovers: failovers.collect(), starts: starts.collect(), vms }
 }
 
 /// Returns a note on the resources that run only on the lost host and would start nowhere else.
@@ -121,6 +154,9 @@ pub fn shortening(part: &RecoveryStep) -> Hint {
         }
         RecoveryStepKind::Fencing if part.what == hafen_cib::views::LEASE_DEVICE => {
             "a management card answers sooner. A shorter lease-timeout survives only shorter stalls of the SAN.".to_owned()
+        }
+        RecoveryStepKind::Fencing if part.seen && part.setting == "stonith-watchdog-timeout" => {
+            "a management card answers sooner than a watchdog.".to_owned()
         }
         RecoveryStepKind::Fencing if part.seen => {
             "a faster device, or a shorter power cycle, would help.".to_owned()

@@ -7,10 +7,12 @@ use hafen_api::ProtectionGap;
 use hafen_check::detection::{lease_facts, ring_facts};
 use hafen_cib::Cib;
 use hafen_operations::self_fencing::{Outage, outages};
+use hafen_operations::selftest::measured::{self, Measurement};
 use hafen_operations::{Cluster, shortening};
 use hafen_system::{Host, Paths};
 use serde_json::json;
 
+use super::alarm::utc;
 use super::fence::check_host;
 use super::table::Column::Right;
 use super::text::{span, wrapped};
@@ -34,9 +36,15 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &ConnectionOptions) -
             Ok(outages(&cib, ring, lease_facts(&host, &cib, &status), &fencings))
         })
         .unwrap_or_default();
+    let mut measurements = measured::read(&cib, measured::detection_ms(&detection));
+    measurements.retain(|one| wanted.iter().any(|host| host.eq_ignore_ascii_case(&one.host)));
+    measurements.sort_by(|left, right| left.host.cmp(&right.host));
     let budgets = Cluster::of_daemon(client).budgets(&wanted, detection.map_err(|_| unknown.to_owned()))?;
     if arguments.json {
-        outln!("{}", serde_json::to_string_pretty(&to_json(&budgets, &status.protection, &failures))?);
+        outln!(
+            "{}",
+            serde_json::to_string_pretty(&to_json(&budgets, &status.protection, &failures, &measurements))?
+        );
     } else {
         // Print gaps in the protection first: the estimates hold only for a protected cluster.
         out!("{}", super::status::unprotected(&status));
@@ -44,6 +52,7 @@ pub(super) fn run(arguments: &BudgetArguments, connection: &ConnectionOptions) -
         if arguments.target.is_none() && !failures.is_empty() {
             out!("\nWhat this cluster does:\n{}", failures.iter().map(render_outage).collect::<String>());
         }
+        out!("{}", render_measurements(&measurements));
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -53,16 +62,34 @@ fn render_outage(outage: &Outage) -> String {
     wrapped("  - ", &outage.text()) + &hint
 }
 
-fn to_json(budgets: &[Budget], protection: &[ProtectionGap], failures: &[Outage]) -> serde_json::Value {
-    let part = |part: &RecoveryStep| json!({"what": part.what, "setting": part.setting, "duration_ms": part.duration_ms, "seen": part.seen});
+fn render_measurements(measurements: &[Measurement]) -> String {
+    if measurements.is_empty() {
+        return String::new();
+    }
+    let lines: String =
+        measurements.iter().map(|one| wrapped(&format!("  {}: ", one.host), &one.text())).collect();
+    format!("\nMeasured by `hafen selftest`:\n{lines}{}", wrapped("  ", measured::CAVEAT))
+}
+
+fn to_json(
+    budgets: &[Budget],
+    protection: &[ProtectionGap],
+    failures: &[Outage],
+    measurements: &[Measurement],
+) -> serde_json::Value {
+    let part = |part: &RecoveryStep| {
+        json!({"what": part.what, "setting": part.setting, "duration_ms": part.duration_ms, "seen": part.seen,
+               "tested_at_ms": part.tested_at_ms})
+    };
     let path = |path: &RecoveryPath| {
         json!({"total_ms": path.total_ms, "parts": path.parts.iter().map(part).collect::<Vec<_>>(),
                "largest": path.largest().map(part)})
     };
     let recovery = |one: &Recovery| json!({"resource": one.resource, "host": one.host, "expected": path(&one.expected), "worst": path(&one.worst)});
     let one = |budget: &Budget| {
+        let own: Vec<&Measurement> = measurements.iter().filter(|one| one.host == budget.host).collect();
         json!({"lost": budget.host, "recoveries": budget.recoveries.iter().map(recovery).collect::<Vec<_>>(),
-               "gaps": budget.gaps, "protection": protection, "failures": failures})
+               "gaps": budget.gaps, "protection": protection, "failures": failures, "measured": own})
     };
     budgets.iter().map(one).collect()
 }
@@ -98,7 +125,11 @@ fn render(budget: &Budget) -> String {
 }
 
 fn render_part(part: &RecoveryStep) -> String {
-    let how = if part.seen { "seen" } else { "allowed" };
+    let how = match part.tested_at_ms {
+        Some(at_ms) => format!("selftest of {}", utc(at_ms)),
+        None if part.seen => "seen".to_owned(),
+        None => "allowed".to_owned(),
+    };
     wrapped(
         &format!("    {}  ", Right(12).pad(span(part.duration_ms))),
         &format!("{} ({how}; {})", part.what, part.setting),
@@ -111,6 +142,23 @@ mod tests {
     use hafen_analysis::budget::RecoveryStepKind;
 
     #[test]
+    fn measurements_are_listed_with_their_date_and_their_limit() {
+        assert_eq!(render_measurements(&[]), "");
+        let times = measured::Times::Migration { pause_ms: 40, duration_ms: 1_250 };
+        let all = [Measurement { host: "host2".into(), at_ms: 86_400_000, times }];
+        let text = render_measurements(&all).split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            text.contains("host2: the test VM migrated here in 1.2 s, with a pause of 40 ms (1970-01-02"),
+            "{text}"
+        );
+        assert!(text.ends_with(measured::CAVEAT), "{text}");
+        let budgets = ["host1", "host2"].map(|host| Budget { host: host.into(), ..Budget::default() });
+        let found = to_json(&budgets, &[], &[], &all);
+        let own = json!([{"host": "host2", "at_ms": 86_400_000, "kind": "migration", "pause_ms": 40, "duration_ms": 1250}]);
+        assert_eq!((&found[0]["measured"], &found[1]["measured"]), (&json!([]), &own));
+    }
+
+    #[test]
     fn the_largest_part_is_named_with_what_shortens_it() {
         let part = |kind, what: &str, duration_ms, seen| RecoveryStep {
             kind,
@@ -118,6 +166,7 @@ mod tests {
             setting: format!("setting of {what}"),
             duration_ms,
             seen,
+            tested_at_ms: (kind == RecoveryStepKind::Detection).then_some(86_400_000),
         };
         let path = RecoveryPath {
             total_ms: 63_000,
@@ -143,6 +192,7 @@ mod tests {
             "If host2 is lost:",
             "vm1, on host1, after 1 min 3 s",
             "2.0 s  start of vm1 (seen; setting of start of vm1)",
+            "token (selftest of 1970-01-02",
             "The largest part is ipmi2: it was never seen",
             "not counted: the cluster has no quorum now",
         ] {

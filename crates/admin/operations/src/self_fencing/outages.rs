@@ -6,6 +6,7 @@ use hafen_cib::views::FencingDevice;
 use serde::Serialize;
 
 use super::{LeaseFacts, hosts_of};
+use crate::selftest::measured::{self, Measurement};
 
 /// Parts of the names of agents for management cards, which lose power with their hosts.
 const CARDS: [&str; 9] = ["ipmi", "_ilo", "riloe", "drac", "_imm", "redfish", "_irmc", "_rsa", "_amt"];
@@ -110,6 +111,7 @@ struct Judge<'a> {
     ring: RingFacts,
     lease: LeaseFacts,
     fencings: &'a [FenceRecord],
+    measurements: Vec<Measurement>,
     hosts: usize,
 }
 
@@ -120,7 +122,8 @@ fn seconds(ms: u64) -> u64 {
 /// Returns the reaction to each kind of failure. Empty for one host, and without fencing, where no time means anything.
 #[must_use]
 pub fn outages(cib: &Cib, ring: RingFacts, lease: LeaseFacts, fencings: &[FenceRecord]) -> Vec<Outage> {
-    let judge = Judge { cib, ring, lease, fencings, hosts: hosts_of(cib).count() };
+    let measurements = measured::read(cib, ring.detection_ms);
+    let judge = Judge { cib, ring, lease, fencings, measurements, hosts: hosts_of(cib).count() };
     if judge.hosts < 2 || !cib.property_boolean("stonith-enabled") {
         return Vec::new();
     }
@@ -165,6 +168,9 @@ impl Judge<'_> {
     /// Follows a host's fencing levels. `None` if none of them works without a person.
     fn proof_of(&self, host: &str, answering: Answering) -> Option<Proof> {
         let (cib, mut after_ms, mut is_limit) = (self.cib, self.ring.detection_ms, false);
+        // A measured failover counts only until a level fails.
+        let mut tested_ms = measured::first_failover(cib, &self.measurements, self.fencings, host)
+            .map(|tested| tested.notice_ms.unwrap_or(after_ms) + tested.fence_ms);
         for level in hafen_analysis::budget::levels_for(cib, host) {
             let fails = |device: &FencingDevice<'_>| {
                 device.agent().contains("meatware") || !answering.includes(device)
@@ -181,15 +187,21 @@ impl Judge<'_> {
             }
             if works {
                 let by = level.iter().map(|device| device.id()).collect::<Vec<_>>().join(" and ");
-                return Some(Proof { after_ms, is_limit, by });
+                is_limit &= tested_ms.is_none();
+                return Some(Proof { after_ms: tested_ms.unwrap_or(after_ms), is_limit, by });
             }
+            tested_ms = None;
         }
         if cib.counts_on_watchdog() {
             after_ms += cib.property_timeout_ms("stonith-watchdog-timeout").unsigned_abs();
-            return Some(Proof { after_ms, is_limit, by: "its watchdog".to_owned() });
+            return Some(Proof {
+                after_ms: tested_ms.unwrap_or(after_ms),
+                is_limit,
+                by: "its watchdog".to_owned(),
+            });
         }
         // The lease runs out while the devices are tried.
-        let after_ms = after_ms.max(self.lease.slowest.takeover_ms());
+        let after_ms = tested_ms.unwrap_or(after_ms.max(self.lease.slowest.takeover_ms()));
         cib.counts_on_lease().then(|| Proof { after_ms, is_limit, by: "the lease".to_owned() })
     }
 
@@ -357,6 +369,21 @@ mod tests {
 
     fn times(cib: &Cib, ring: RingFacts) -> Vec<Option<u64>> {
         plain(cib, ring).iter().map(|one| one.after_ms.map(seconds)).collect()
+    }
+
+    #[test]
+    fn a_measured_failover_counts_only_where_its_device_answers() {
+        let mut cib = cluster(2, &["ipmilan"], true);
+        let allowed = times(&cib, RING);
+        let way = measured::Way::Devices(vec!["ipmilan".into()]);
+        let failover =
+            measured::Times::Failover { way, notice_ms: Some(4_000), fence_ms: 5_000, answer_ms: None };
+        let both =
+            ["h1", "h2"].map(|host| Measurement { host: host.into(), at_ms: 1, times: failover.clone() });
+        measured::add(&mut cib, RING.detection_ms, &both);
+        let all = plain(&cib, RING);
+        assert_eq!(all[6].outcome, "its VMs start elsewhere after 9 s, fenced by ipmilan");
+        assert_eq!(times(&cib, RING)[0], allowed[0], "without power, the card does not answer");
     }
 
     #[test]

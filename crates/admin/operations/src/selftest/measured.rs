@@ -16,15 +16,17 @@ use hafen_cib::{Cib, Element, PairIds};
 use serde::{Deserialize, Serialize};
 
 use crate::tasks::TaskContext;
-use crate::{Failure, GetDetectionTimes};
+use crate::{DetectionTimes, Failure, GetDetectionTimes};
 
+/// The ID of the property set, and the beginning of the names of its properties.
 const SET: &str = "hafen-measured";
-/// The name of a record's property is this prefix and a number.
-const PROPERTY_PREFIX: &str = "hafen-measured-";
 /// Limit of the records. A further one replaces the oldest.
 const RECORDS_MAXIMUM: usize = 256;
 /// The origin in the history of changes. With a colon, it would be a user's change.
 const ORIGIN: &str = "the selftest";
+
+/// The limit of what the measurements show. It follows them wherever they are listed.
+pub const CAVEAT: &str = "The test VM is tiny. A large VM takes longer to start and to migrate, and no time here includes the boot of its guest.";
 
 /// A way of fencing a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,8 +75,7 @@ type Record = (Measurement, String);
 pub fn store(context: &mut TaskContext, measurements: &[Measurement]) -> Result<(), Failure> {
     let host = context.host().to_owned();
     let cluster = context.root();
-    let detection = cluster.read(&host, &GetDetectionTimes {});
-    let detection_ms = detection.map_or(0, |times| times.token_ms.saturating_add(times.consensus_ms));
+    let detection_ms = detection_ms(&cluster.read(&host, &GetDetectionTimes {}));
     let origin = cluster.origin().to_owned();
     cluster.set_origin(ORIGIN);
     let result = cluster.record(|cib| {
@@ -85,8 +86,13 @@ pub fn store(context: &mut TaskContext, measurements: &[Measurement]) -> Result<
     result
 }
 
-/// Returns the measurements whose settings are unchanged, oldest first. `detection_ms` is the sum of Corosync's token and
-/// consensus timeouts, or 0 if they are unknown.
+/// Returns the sum of Corosync's token and consensus timeouts, or 0 if they are unknown.
+#[must_use]
+pub fn detection_ms<E>(times: &Result<DetectionTimes, E>) -> u64 {
+    times.as_ref().map_or(0, |times| times.token_ms.saturating_add(times.consensus_ms))
+}
+
+/// Returns the measurements whose settings are unchanged, oldest first. Those include the time from [`detection_ms`].
 #[must_use]
 pub fn read(cib: &Cib, detection_ms: u64) -> Vec<Measurement> {
     let counts = |(one, digest): &Record| settings_digest(cib, detection_ms, one).as_ref() == Some(digest);
@@ -129,6 +135,11 @@ pub(crate) fn first_failover(
     Some(later_ms.map_or(tested, |fence_ms| TestedFailover { fence_ms, is_repeated: true, ..tested }))
 }
 
+/// Whether this is the ID of the measurements' set, or the name of one of their properties.
+pub(crate) fn is_own(name: &str) -> bool {
+    name.starts_with(SET)
+}
+
 /// Removes all measurements. Other properties that have been added to their set stay.
 pub(crate) fn remove_all(cib: &mut Cib) {
     let old: Vec<_> = pairs(cib).map(Element::node).collect();
@@ -147,7 +158,7 @@ pub(crate) fn add(cib: &mut Cib, detection_ms: u64, measurements: &[Measurement]
     slowest_last.sort_by_key(|one| one.times.total_ms());
     for new in slowest_last {
         let Some(digest) = settings_digest(cib, detection_ms, new) else { continue };
-        all.retain(|(old, _)| !new.replaces(old));
+        all.retain(|(old, _)| old.property() != new.property());
         all.push((new.clone(), digest));
     }
     all.sort_by_cached_key(|record| (record.0.at_ms, value(record)));
@@ -157,9 +168,8 @@ pub(crate) fn add(cib: &mut Cib, detection_ms: u64, measurements: &[Measurement]
     }
     remove_all(cib);
     let (section, ids) = (cib.section_or_new("crm_config"), PairIds { set: Some(SET), pair: None });
-    for (index, record) in all.iter().enumerate() {
-        let name = format!("{PROPERTY_PREFIX}{}", index + 1);
-        cib.set_pair_at(section, ("cluster_property_set", SET), ids, &name, |_| value(record));
+    for record in &all {
+        cib.set_pair_at(section, ("cluster_property_set", SET), ids, &record.0.property(), |_| value(record));
     }
 }
 
@@ -173,12 +183,16 @@ impl Times {
 }
 
 impl Measurement {
-    fn replaces(&self, old: &Self) -> bool {
-        self.host == old.host
-            && match (&self.times, &old.times) {
-                (Times::Failover { way, .. }, Times::Failover { way: other, .. }) => way == other,
-                (new, old) => std::mem::discriminant(new) == std::mem::discriminant(old),
-            }
+    /// The name of its property. A later measurement with the same name replaces it.
+    fn property(&self) -> String {
+        let kind = match &self.times {
+            Times::Start { .. } => "start".to_owned(),
+            Times::Migration { .. } => "migration".to_owned(),
+            Times::Failover { way: Way::Devices(ids), .. } => format!("by-{}", ids.join("-")),
+            Times::Failover { way: Way::Watchdog, .. } => "watchdog".to_owned(),
+            Times::Failover { way: Way::Lease, .. } => "lease".to_owned(),
+        };
+        format!("{SET}-{}-{kind}", self.host)
     }
 
     /// Describes the measurement with its date, as a sentence about its host without a full stop.
@@ -259,7 +273,7 @@ fn set(cib: &Cib) -> Option<Element<'_>> {
 
 fn pairs(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
     let all = set(cib).into_iter().flat_map(Element::children);
-    all.filter(|pair| pair.attribute("name").is_some_and(|name| name.starts_with(PROPERTY_PREFIX)))
+    all.filter(|pair| pair.attribute("name").is_some_and(is_own))
 }
 
 fn records(cib: &Cib) -> Vec<Record> {

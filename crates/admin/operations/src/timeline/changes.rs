@@ -171,6 +171,9 @@ pub(super) fn parts(before: &Cib, after: &Cib) -> Vec<Part> {
             ("rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket", _, Some(rule)) => {
                 vec![rule_change(rule, touch, verb)]
             }
+            ("nvpair" | "cluster_property_set", ..) if crate::selftest::measured::is_own(id) => {
+                other("changed the measured times".to_owned())
+            }
             ("nvpair", _, Some(pair)) if touch != ObjectChange::Deleted => other(option_change(id, pair)),
             ("nvpair", ..) => other(format!("reset the option {id}")),
             ("cluster_property_set" | "meta_attributes" | "rsc_defaults" | "op_defaults", ..) => {

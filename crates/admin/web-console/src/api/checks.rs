@@ -9,6 +9,7 @@ use hafen_analysis::capacity::{CPU, MEMORY};
 use hafen_api::{FenceOutcome, ProofLevel};
 use hafen_check::{CheckResult, Level, RunCheck};
 use hafen_fix::{Fix, Hint};
+use hafen_operations::selftest::measured::{self, Measurement};
 use hafen_operations::tasks::OnConflict;
 use hafen_operations::{
     ApplyFix, ApplyHostFix, Failure, GetDetectionTimes, HostFix, PlanHostFix, PrintedOutput, fencing_words,
@@ -101,6 +102,9 @@ pub(crate) struct Recovery {
     gaps: Vec<String>,
     /// The host's last fencing by a device, including drills.
     fenced: Option<FencingSummary>,
+    /// What `hafen selftest` has measured on this host, in sentences with dates. The last one names the limits of the test.
+    #[schema(required = false)]
+    measured: Vec<String>,
 }
 
 /// A phase of the recovery time.
@@ -112,6 +116,8 @@ pub(crate) struct PartOfRecovery {
     duration_ms: u64,
     /// Whether the time was measured. Otherwise it is a timeout.
     is_seen: bool,
+    /// When `hafen selftest` measured it, in milliseconds since the Unix epoch.
+    tested_at_ms: Option<u64>,
 }
 
 /// A fencing.
@@ -192,7 +198,12 @@ pub(crate) async fn capacity(
     Ok(Json(CapacityView { hosts_lost: report.hosts_lost, hosts, findings, shortfalls }))
 }
 
-fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
+fn recovery(budget: Budget, fenced: Option<FencingSummary>, measurements: &[Measurement]) -> Recovery {
+    let own = measurements.iter().filter(|one| one.host == budget.host);
+    let mut sentences: Vec<String> = own.map(|one| format!("Selftest: {}.", one.text())).collect();
+    if !sentences.is_empty() {
+        sentences.push(measured::CAVEAT.to_owned());
+    }
     let longest = budget.longest();
     let parts = longest.into_iter().flat_map(|one| &one.expected.parts).filter(|part| part.duration_ms > 0);
     let advice = longest.and_then(|one| one.expected.largest()).map(|part| (&part.what, shortening(part)));
@@ -212,6 +223,7 @@ fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
                 what: part.what.clone(),
                 duration_ms: part.duration_ms,
                 is_seen: part.seen,
+                tested_at_ms: part.tested_at_ms,
             })
             .collect(),
         advice: advice.as_ref().map(|(part, hint)| format!("The largest part is {part}: {hint}")),
@@ -219,6 +231,7 @@ fn recovery(budget: Budget, fenced: Option<FencingSummary>) -> Recovery {
         host: budget.host,
         gaps: budget.gaps,
         fenced,
+        measured: sentences,
     }
 }
 
@@ -247,10 +260,11 @@ pub(crate) async fn recoveries(
                 text: fencing_words(last).1,
             })
         };
+        let measurements = measured::read(&cluster.cib(false)?, measured::detection_ms(&detection));
         let budgets = cluster.budgets(&hosts, detection)?.into_iter();
         Ok(budgets
             .map(|budget| (fenced(&budget.host), budget))
-            .map(|(fenced, budget)| recovery(budget, fenced))
+            .map(|(fenced, budget)| recovery(budget, fenced, &measurements))
             .collect())
     });
     found.await.map(Json)

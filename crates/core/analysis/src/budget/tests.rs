@@ -87,6 +87,54 @@ fn what_was_seen_counts_more_than_what_is_allowed() {
     assert_eq!(longest.worst.total_ms, 1000 + 1200 + 4000 + 30_000 + 20_000 + 90_000);
 }
 
+fn tested(notice_ms: Option<u64>, fence_ms: u64) -> Timings {
+    let mut timings = timings();
+    let failover = TestedFailover { at_ms: 7, notice_ms, fence_ms, is_repeated: false };
+    timings.tested.failovers.insert("host1".into(), failover);
+    timings
+}
+
+#[test]
+fn a_selftest_changes_the_expected_time_and_never_shortens_the_worst() {
+    let totals = |source: &str, timings: &Timings| {
+        let budget = of(source, timings);
+        budget.longest().map(|one| (one.expected.total_ms, one.worst.total_ms)).expect("a recovery")
+    };
+    let worst_ms = totals(SOURCE, &timings()).1;
+    assert_eq!(totals(SOURCE, &tested(Some(1900), 5000)), (1900 + 5000 + 1500 + 700, worst_ms));
+    assert_eq!(totals(SOURCE, &tested(None, 5000)), (2200 + 5000 + 1500 + 700, worst_ms));
+    assert_eq!(
+        totals(SOURCE, &tested(Some(900_000), 5000)),
+        (907_200, 907_200),
+        "slower than the settings allow"
+    );
+    let budget = of(SOURCE, &tested(Some(1900), 5000));
+    let dates: Vec<_> = budget.recoveries[0].expected.parts.iter().map(|part| part.tested_at_ms).collect();
+    assert_eq!(dates, [Some(7), Some(7), None, None]);
+
+    let by_lease = SOURCE.replace(r#"value="host1 host2""#, r#"value="host2""#);
+    let with_lease = |timings| totals(&by_lease, &Timings { lease_ms: Some(34_000), ..timings });
+    assert_eq!(with_lease(tested(Some(1900), 29_000)), (1900 + 29_000 + 1500 + 700, with_lease(timings()).1));
+}
+
+#[test]
+fn the_test_vm_stands_in_only_for_a_vm_without_a_start_of_its_own() {
+    let migrated =
+        SOURCE.replace(r#"id="vm1_last_0" operation="start""#, r#"id="vm1_last_0" operation="migrate_from""#);
+    let start = |source: &str, host: &str, vm: &str| {
+        let mut timings = timings();
+        timings.tested.starts.insert(host.into(), TestedStart { at_ms: 7, duration_ms: 300 });
+        timings.tested.vms.insert(vm.into());
+        let budget = of(source, &timings);
+        let longest = budget.longest().expect("a recovery");
+        [&longest.expected, &longest.worst].map(|path| path.parts.last().expect("a start").duration_ms)
+    };
+    assert_eq!(start(&migrated, "host2", "vm1"), [300, 90_000]);
+    assert_eq!(start(SOURCE, "host2", "vm1"), [700, 90_000]);
+    assert_eq!(start(&migrated, "host1", "vm1"), [90_000, 90_000]);
+    assert_eq!(start(&migrated, "host2", "other"), [90_000, 90_000]);
+}
+
 #[test]
 fn a_measured_start_outlasts_a_migration() {
     let migrated =
