@@ -18,7 +18,7 @@ use crate::self_fencing::refuse_short_lease;
 use crate::timing_limits::check_timings;
 use crate::validity::{count, fault, stays_valid};
 use crate::vms::{disk_warnings, refuse_old_chains};
-use crate::{ChangeError, Failure, ResourceLookup};
+use crate::{ChangeError, Failure, ResourceLookup, node_ids};
 
 /// Limit of attempts when concurrent changes keep coming first.
 const ATTEMPTS: u32 = 100;
@@ -263,6 +263,7 @@ impl Cluster {
                     return Ok(value);
                 }
                 Backend::Daemon(client) => {
+                    node_ids::correct_change(client, self.consent.as_ref(), &before, &mut after)?;
                     if acl::tokens::keep(&before, &mut after) {
                         self.consent.warn("API tokens stay as they are. Only `hafen api-token` changes them");
                     }
@@ -304,6 +305,9 @@ impl Cluster {
     /// Applies edits of named objects, all or none. They override concurrent changes of the same objects. `without_quorum` allows
     /// them in a partition without quorum.
     pub fn edit(&mut self, mut edits: Vec<Edit>, without_quorum: bool) -> Result<(), Failure> {
+        if let Backend::Daemon(client) = &mut self.place {
+            node_ids::correct_edits(client, self.consent.as_ref(), &mut edits)?;
+        }
         self.check_loaded_disks(&edits)?;
         let edited = |cib: &Cib| {
             let edited = hafen_api::edited(cib, &edits);

@@ -39,6 +39,7 @@ pub mod maintenance;
 pub mod migrations;
 mod move_preview;
 mod moves;
+mod node_ids;
 mod pitfalls;
 mod pools;
 pub mod power;
