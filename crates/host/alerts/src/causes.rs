@@ -176,10 +176,13 @@ impl<'a> ClusterProblems<'a> {
         }
         let faults = self.problems.iter().filter_map(|problem| problem.kind.strip_prefix(LEASE_PROBLEM));
         found.extend(faults.map(|fault| (format!("{LEASE}/{fault}"), GRACE_MS)));
-        let open = ledger.records.iter().filter(|(_, record)| record.open).map(|(key, _)| key);
-        let is_explained = open.chain(found.keys()).any(|key| key.starts_with(RESOURCE));
-        if !is_explained && !self.is_host_missing() {
-            found.extend(self.snapshot.idle().map(|(one, _)| (format!("{STOPPED}/{}", one.name), GRACE_MS)));
+        for one in self.stopped() {
+            let failure = format!("{RESOURCE}/{}", one.name);
+            if !found.contains_key(&failure)
+                && !ledger.records.get(&failure).is_some_and(|record| record.open)
+            {
+                found.insert(format!("{STOPPED}/{}", one.name), GRACE_MS);
+            }
         }
         if self.is_recovering() {
             found.retain(|key, _| !key.starts_with(STOPPED) && !key.starts_with(RESOURCE));
@@ -187,16 +190,39 @@ impl<'a> ClusterProblems<'a> {
         found
     }
 
+    /// Returns the resources that run nowhere, unless the state of the hosts explains that. Standby and maintenance can last for
+    /// good, so they explain only fence devices and clones, unless no host is online.
+    fn stopped(&self) -> Vec<&ResourceStatus> {
+        let hosts = &self.snapshot.status.hosts;
+        let online = hosts.iter().filter(|host| host.state == NodeState::Online).count();
+        if online == 0 || self.is_host_absent() {
+            return Vec::new();
+        }
+        let is_single = |one: &ResourceStatus| !is_fence_device(one) && !self.snapshot.is_in_clone(one);
+        self.snapshot
+            .idle()
+            .map(|(one, _)| one)
+            .filter(|one| online == hosts.len() || is_single(one))
+            .collect()
+    }
+
     /// Whether a host cannot take resources, which explains that some are down.
     fn is_host_missing(&self) -> bool {
+        self.is_host_absent() || self.snapshot.status.hosts.iter().any(|host| host.state != NodeState::Online)
+    }
+
+    /// Whether a node is away, joining or leaving.
+    fn is_host_absent(&self) -> bool {
         let mut hosts = self.snapshot.status.hosts.iter();
-        hosts.any(|host| host.state != NodeState::Online || host.attributes.contains_key("shutdown"))
-            || self
-                .snapshot
-                .status
-                .remote_nodes
-                .iter()
-                .any(|node| node.state == NodeState::Unclean && node.machine.is_none())
+        hosts.any(|host| {
+            !matches!(host.state, NodeState::Online | NodeState::Standby | NodeState::Maintenance)
+                || host.attributes.contains_key("shutdown")
+        }) || self
+            .snapshot
+            .status
+            .remote_nodes
+            .iter()
+            .any(|node| node.state == NodeState::Unclean && node.machine.is_none())
     }
 
     /// Describes the current state of a cause. `signal` is the failure that began it, if that is not reported yet.

@@ -247,15 +247,37 @@ fn a_cause_that_becomes_critical_is_reported_once_more() {
 #[test]
 fn standby_and_shutdown_are_not_reported() {
     let mut world = World::new(2);
-    world.set("b", "standby", "");
+    HOSTS.into_iter().for_each(|host| world.set(host, "standby", ""));
     world.place(None);
     assert_eq!(world.pass(600), NOTHING);
+    world.set("a", "online", "");
     world.stop("b", "offline", "it left in good order");
     assert_eq!(world.pass(600), NOTHING);
     world.stop("c", "offline", "it left in good order");
     world.snapshot.status.quorate = false;
     assert_eq!(world.pass(600), NOTHING);
     assert!(world.published.is_empty() && world.disks.is_empty());
+}
+
+#[test]
+fn a_host_in_standby_hides_only_a_stopped_fence_device() {
+    let mut world = World::new(2);
+    world.snapshot.resources[0].agent = "stonith:fence_ipmilan".to_owned();
+    world.set("c", "standby", "");
+    assert_eq!(world.pass(600), NOTHING);
+    world.place(None);
+    assert_eq!(world.pass(600), ["CRITICAL: vm1 cannot run on any host"]);
+}
+
+#[test]
+fn an_open_failure_does_not_hide_another_stopped_vm() {
+    let mut world = World::new(2);
+    world.place(None);
+    world.crash(0);
+    assert_eq!(
+        world.pass(600),
+        ["CRITICAL: vm0 failed on b and is not recovered", "CRITICAL: vm1 cannot run on any host"]
+    );
 }
 
 #[test]
