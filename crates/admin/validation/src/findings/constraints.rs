@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::pattern::Pattern;
 use hafen_cib::views::{Constraint, Resource, ResourceSet};
 use hafen_cib::{Cib, Element};
+use hafen_vm_config::virtual_machines;
 
 use crate::tags;
 
@@ -13,7 +14,8 @@ type Tie<'a> = Vec<(&'a str, bool)>;
 
 /// Returns the warnings that a change adds.
 pub(super) fn warnings(before: &Cib, after: &Cib) -> Vec<String> {
-    let [known, mut all] = [before, after].map(|cib| [without_effect(cib), apart_from_drbd(cib)].concat());
+    let [known, mut all] =
+        [before, after].map(|cib| [without_effect(cib), apart_from_drbd(cib), banned_clones(cib)].concat());
     all.retain(|warning| !known.contains(warning));
     all
 }
@@ -44,6 +46,29 @@ fn without_effect(cib: &Cib) -> Vec<String> {
         })
     };
     cib.configured_constraints().filter_map(warning).collect()
+}
+
+/// Warns of a pattern that bans some VMs, and also a clone. Pools and the DLM are clones, so the other VMs would lose the host too.
+fn banned_clones(cib: &Cib) -> Vec<String> {
+    let warning = |constraint: Element<'_>| {
+        let pattern = Pattern::parse(constraint.attribute("rsc-pattern")?).ok()?;
+        let mut scores = std::iter::once(constraint).chain(constraint.children_named("rule"));
+        scores.find(|one| one.attribute("score") == Some("-INFINITY"))?;
+        let is_banned = |id: &str| pattern.find(id).is_some();
+        let vms = virtual_machines(cib);
+        let banned =
+            vms.iter().filter_map(|vm| cib.resource(&vm.id)).filter(|vm| is_banned(top(*vm))).count();
+        let clones = cib.resources()?.children().filter(|one| matches!(one.name(), "clone" | "master"));
+        let clones: Vec<&str> = clones.filter_map(Element::id).filter(|id| is_banned(id)).collect();
+        let id = constraint.id()?;
+        (banned > 0 && banned < vms.len() && !clones.is_empty()).then(|| {
+            format!(
+                "{id}: its pattern also bans {}, and so every VM that depends on that. Use a pattern that matches only VMs",
+                clones.join(", ")
+            )
+        })
+    };
+    cib.constraints().into_iter().flat_map(Element::children).filter_map(warning).collect()
 }
 
 /// Warns of resources that have a DRBD device as a parameter, but no chain of constraints to any DRBD primary. Any primary
@@ -157,6 +182,22 @@ mod tests {
             ["^(ip|lun)", "^(ip"].map(|pattern| san(&format!("location l '/{pattern}/' -inf: host1")));
         assert_eq!(errors(&good, &bad), ["l: its pattern cannot be read: a `(` is not closed"]);
         assert!(errors(&bad, &bad).is_empty() && errors(&bad, &good).is_empty());
+    }
+
+    #[test]
+    fn a_pattern_that_reserves_a_host_must_spare_the_storage() {
+        let vms = "primitive db ocf:hafen:libvirt\nprimitive web ocf:hafen:libvirt";
+        for (constraint, count) in [
+            ("'/!^db/' -inf: host3", 1),
+            ("'/^(web|disk)/' rule -inf: not_defined fast", 1),
+            ("'/^web/' -inf: host3", 0),
+            ("'/!^db/' 100: host3", 0),
+            ("'/.*/' -inf: host3", 0),
+        ] {
+            let found = banned_clones(&san(&format!("{vms}\nlocation l {constraint}")));
+            assert_eq!(found.len(), count, "{constraint}");
+            assert!(found.iter().all(|text| text.contains("also bans disk,")), "{found:?}");
+        }
     }
 
     #[test]
