@@ -12,6 +12,26 @@ use crate::arguments::{ConnectionOptions, FenceAdd};
 use crate::exit::WrongInput;
 use crate::target;
 
+const PROOF_MINIMUM: &str = "fencing-proof-minimum";
+
+/// What to do about a [`PROOF_MINIMUM`] with which a person's confirmation does not count.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ProofChange {
+    /// Lower it to `human`. It is the default of earlier releases, and other devices count as before.
+    Lower,
+    /// Keep it, because a lower value would also accept weaker proof from other devices.
+    Keep,
+}
+
+/// Returns `None` if the agent is not a person, or counts already.
+fn proof_for_person(cib: &Cib, agent: &str) -> Option<ProofChange> {
+    match (agent, cib.property(PROOF_MINIMUM)?) {
+        ("meatware" | "fence_meatware", "agent-reported") => Some(ProofChange::Lower),
+        ("meatware" | "fence_meatware", "off-verified") => Some(ProofChange::Keep),
+        _ => None,
+    }
+}
+
 pub(super) fn run(options: &FenceAdd, connection: &ConnectionOptions) -> anyhow::Result<()> {
     if options.erase.is_some() {
         return Err(WrongInput("--erase is only for `hafen fence add disk DEVICE`".to_owned()).into());
@@ -46,7 +66,20 @@ pub(super) fn run(options: &FenceAdd, connection: &ConnectionOptions) -> anyhow:
     let create = |section: &str, xml: String| Edit::Create { section: section.to_owned(), xml };
     let mut edits = vec![create("resources", xml.resource)];
     edits.extend(xml.constraints.into_iter().map(|xml| create("constraints", xml)));
+    let proof = proof_for_person(&cib, &device.agent);
+    if proof == Some(ProofChange::Lower) {
+        edits.push(Edit::Property { name: PROOF_MINIMUM.to_owned(), value: Some("human".to_owned()) });
+    }
     change(client, edits, &format!("fence add {}", device.id))?;
+    match proof {
+        Some(ProofChange::Lower) => outln!("Set {PROOF_MINIMUM}=human, so that your confirmation counts."),
+        Some(ProofChange::Keep) => eprintln!(
+            "warning: {} does not count while {PROOF_MINIMUM} is off-verified. To accept weaker proof from all devices, run \
+             `hafen crm configure property fencing-proof-minimum=human`",
+            device.id
+        ),
+        None => {}
+    }
     outln!("The device {} is part of the cluster. Test it with `hafen fence drill`.", device.id);
     if !cib.property_boolean("stonith-enabled") {
         outln!("Fencing is switched off (stonith-enabled=false): nothing uses it yet.");
@@ -130,6 +163,21 @@ mod tests {
         assert!(refused(&["plug=host2"], &["host1"]).contains("plug=host2"));
         assert!(refused(&["plug=3"], &["host1", "host2"]).contains("host1 or host2"));
         assert!(refused(&["plug=host2"], &["host1", "host2"]).contains("pcmk_host_map"));
+    }
+
+    #[test]
+    fn a_person_counts_in_a_cluster_of_an_earlier_release() {
+        for (agent, minimum, expected) in [
+            ("meatware", "agent-reported", Some(ProofChange::Lower)),
+            ("meatware", "off-verified", Some(ProofChange::Keep)),
+            ("meatware", "human", None),
+            ("meatware", "none", None),
+            ("fence_ipmilan", "agent-reported", None),
+        ] {
+            let mut cib = Cib::new();
+            cib.set_property(PROOF_MINIMUM, minimum);
+            assert_eq!(proof_for_person(&cib, agent), expected, "{agent} {minimum}");
+        }
     }
 
     #[test]
