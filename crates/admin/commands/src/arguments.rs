@@ -204,8 +204,11 @@ pub(crate) enum Command {
         json: bool,
     },
     /// Propose live migrations that even out the allocated memory and CPUs of the hosts
-    #[command(after_help = "Examples:\n  hafen balance\n  hafen balance --apply")]
+    #[command(after_help = "Examples:\n  hafen balance\n  hafen balance --apply --exclude db")]
     Balance {
+        /// Leave this VM where it is. Can be repeated
+        #[arg(long, value_name = "VM")]
+        exclude: Vec<String>,
         /// Make the moves, one after the other. They leave no constraints
         #[arg(long)]
         apply: bool,

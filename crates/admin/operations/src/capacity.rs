@@ -187,10 +187,13 @@ impl Cluster {
         })
     }
 
-    /// Live migrations that would even out the hosts, and the VMs whose size is not known.
-    pub fn balance(&mut self) -> Result<(Balance, Vec<String>), Failure> {
-        let (cib, unsized_vms) = self.sized()?;
-        Ok((balance(&cib, now(), |shift| self.check_move(&shift.resource, &shift.to).is_ok()), unsized_vms))
+    /// Live migrations that would even out the hosts, and the VMs whose size is not known. The `excluded` VMs stay.
+    pub fn balance(&mut self, excluded: &[String]) -> Result<(Balance, Vec<String>), Failure> {
+        let (mut cib, unsized_vms) = self.sized()?;
+        exclude(&mut cib, excluded)?;
+        let mut found = balance(&cib, now(), |shift| self.check_move(&shift.resource, &shift.to).is_ok());
+        found.immovable.retain(|vm| !excluded.contains(vm));
+        Ok((found, unsized_vms))
     }
 
     /// Carries out one move from `balance` and waits for it. Leaves no constraint.
@@ -217,5 +220,34 @@ impl Cluster {
             }
             thread::sleep(Duration::from_millis(250));
         }
+    }
+}
+
+/// Marks VMs as unable to migrate in a copy of the CIB, so that no move is proposed for them.
+fn exclude(cib: &mut Cib, vms: &[String]) -> Result<(), Failure> {
+    for vm in vms {
+        let Some(primitive) = cib.primitives().find(|one| one.id() == vm).map(|one| one.element().node())
+        else {
+            return Err(Failure::Machine(format!("there is no VM {vm} to exclude. See `hafen vm list`")));
+        };
+        set_value(cib, primitive, "meta_attributes", "allow-migrate", false);
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_excluded_vm_cannot_migrate_and_a_mistyped_name_is_refused() {
+        let mut cib = Cib::new();
+        let text =
+            ["web", "db"].map(|vm| format!("primitive {vm} ocf:hafen:libvirt meta allow-migrate=true"));
+        crate::rewriting::replace(&mut cib, &[], &text.join("\n")).expect("valid");
+        exclude(&mut cib, &["db".to_owned()]).expect("a VM");
+        let migrates = |vm| cib.resource(vm).expect("a VM").meta_boolean("allow-migrate");
+        assert_eq!([migrates("web"), migrates("db")], [true, false]);
+        assert!(exclude(&mut cib, &["bd".to_owned()]).is_err());
     }
 }

@@ -88,9 +88,14 @@ fn print_report(report: &CapacityReport) {
     tell_unsized(&report.unsized_vms);
 }
 
-pub(super) fn balance(connection: &ConnectionOptions, apply: bool, json: bool) -> anyhow::Result<ExitCode> {
+pub(super) fn balance(
+    connection: &ConnectionOptions,
+    excluded: &[String],
+    apply: bool,
+    json: bool,
+) -> anyhow::Result<ExitCode> {
     let mut cluster = cluster(target::connect(connection)?, guard_settings(false, &[]), "balance");
-    let (balance, unsized_vms) = cluster.balance()?;
+    let (balance, unsized_vms) = cluster.balance(excluded)?;
     if json {
         let moves = balance
             .moves
@@ -111,6 +116,9 @@ pub(super) fn balance(connection: &ConnectionOptions, apply: bool, json: bool) -
     match (balance.moves.is_empty(), apply) {
         (true, _) => outln!("No live migration would make the hosts more even."),
         (false, true) => outln!("Done."),
+        (false, false) if !excluded.is_empty() => {
+            outln!("To make these moves, repeat the command with --apply.")
+        }
         (false, false) => outln!("To make these moves, run `hafen balance --apply`."),
     }
     if !balance.immovable.is_empty() {

@@ -70,7 +70,7 @@ pub fn run(
         Command::Site(command) => site::run(command),
         Command::Storage(command) => storage::run(command, connection),
         Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
-        Command::Balance { apply, json } => capacity::balance(connection, apply, json),
+        Command::Balance { exclude, apply, json } => capacity::balance(connection, &exclude, apply, json),
         Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),
         Command::Shutdown { keep_on, within, assume_yes, .. } => {
             shutdown::all(connection, !keep_on, within, assume_yes.yes)

@@ -91,7 +91,7 @@ pub(crate) async fn balance(
 ) -> Result<Json<BalancePlan>, ApiError> {
     let found = console.work(&user, |cluster| {
         cluster.check_administrator()?;
-        Ok(cluster.balance()?)
+        Ok(cluster.balance(&[])?)
     });
     let (balance, unsized_vms) = found.await?;
     let moves = balance.moves.into_iter().map(|one| BalanceMove {
