@@ -52,7 +52,7 @@ fn system_name() -> Option<String> {
 }
 
 /// Returns the versions. Without `host`, the daemon shares another system, and the packages of that are left out.
-fn software_of(host: Option<Host>) -> Software {
+pub(crate) fn software_of(host: Option<Host>) -> Software {
     let own = Software { hafen: env!("CARGO_PKG_VERSION").to_owned(), ..Software::default() };
     let Some(host) = host else { return own };
     let needs_reboot = update::needs_reboot(&host);
@@ -79,11 +79,16 @@ pub(crate) fn clock(_: ReadClock) -> Result<u64, String> {
     Ok(clock::wall_ms())
 }
 
-pub(crate) fn details(_: ReadDetails) -> Result<HostDetails, String> {
+/// Returns the details that describe the server and its CPUs.
+pub(crate) fn machine() -> HostDetails {
     let (cpu_model, cpu_threads) = details::cpus(&fs::read_to_string("/proc/cpuinfo").unwrap_or_default());
     let model = ["sys_vendor", "product_name"].map(|name| file(&format!("/sys/class/dmi/id/{name}")));
     let model = short(&model.into_iter().flatten().collect::<Vec<_>>().join(" "));
-    let hardware = HostDetails { model, cpu_model, cpu_threads, ..HostDetails::default() };
+    HostDetails { model, cpu_model, cpu_threads, ..HostDetails::default() }
+}
+
+pub(crate) fn details(_: ReadDetails) -> Result<HostDetails, String> {
+    let hardware = machine();
     let unknown = |text: &str| HealthItem::new(Level::Advice, "Network and storage", text);
     let Ok(host) = own_host() else {
         let health = vec![unknown("Not available on a host without its own network, as in a lab")];

@@ -21,7 +21,7 @@ fn text(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }
 
-fn meminfo_kib(field: &str) -> u64 {
+pub(crate) fn meminfo_kib(field: &str) -> u64 {
     let kib =
         |line: &str| line.strip_prefix(field)?.strip_prefix(':')?.split_whitespace().next()?.parse().ok();
     text("/proc/meminfo").lines().find_map(kib).unwrap_or(0)

@@ -32,6 +32,7 @@ mod new_disks;
 mod offers;
 mod platform;
 mod sandbox;
+mod selftest;
 mod test_restore;
 mod vm_requests;
 mod volume_users;
@@ -86,6 +87,9 @@ pub fn serve() -> io::Result<()> {
     }
     if let Ok(order) = std::env::var(layers::offline::WORKER_VARIABLE) {
         return layers::offline::work(&order);
+    }
+    if let Ok(order) = std::env::var(selftest::watch::WORKER_VARIABLE) {
+        return selftest::watch::work(&order);
     }
     if let Ok(domain) = std::env::var(hafen_hypervisor::libvirt::freeze::GUARD_VARIABLE) {
         return hafen_hypervisor::libvirt::freeze::run_guard(&domain);

@@ -78,6 +78,7 @@ pub(crate) fn all() -> Methods {
     crate::lease_disk::add_to(&mut methods);
     crate::import::add_to(&mut methods);
     crate::test_restore::add_to(&mut methods);
+    crate::selftest::add_to(&mut methods);
     crate::layers::add_to(&mut methods);
     crate::new_disks::add_to(&mut methods);
     crate::foreign::add_to(&mut methods);

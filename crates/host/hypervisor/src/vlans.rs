@@ -185,6 +185,23 @@ pub fn check(vlan: &VlanBridge) -> Result<Result<(), String>, String> {
     Ok(steps(&links()?, vlan).map(drop))
 }
 
+/// Returns the device on which this host can send into a VLAN without any change, and the tag that its frames need there.
+pub fn entrance(vlan: &VlanBridge) -> Result<(String, Option<u16>), String> {
+    entrance_among(&links()?, vlan).map_err(|why| format!("{vlan} {why}"))
+}
+
+fn entrance_among(links: &[Link], vlan: &VlanBridge) -> Result<(String, Option<u16>), String> {
+    if find(links, &vlan.name()).is_some() {
+        return Ok((vlan.name(), None));
+    }
+    if carrier(links, vlan)?.filters_vlans {
+        return Err(
+            "is closed to this host until a VM has used it here, because the bridge filters VLANs".to_owned()
+        );
+    }
+    Ok((vlan.bridge.clone(), Some(vlan.tag)))
+}
+
 /// Returns the names of the VLANs' bridges that a VM needs.
 pub fn needed_by(vm: &VmDefinition) -> Vec<String> {
     let bridges = vm
@@ -264,6 +281,16 @@ mod tests {
         // Hafen's own is connected again if its port was deleted.
         links.iter_mut().for_each(|link| link.is_arp_off = true);
         assert!(commands(&links, "br0", 10).expect("steps").iter().any(|one| one.contains("type veth")));
+    }
+
+    #[test]
+    fn the_host_sends_on_a_vlans_bridge_or_else_with_its_tag() {
+        let (mut links, vlan) = (parse(HOST).expect("devices"), VlanBridge::new("br0", 10).expect("a VLAN"));
+        assert_eq!(entrance_among(&links, &vlan), Ok(("br0".to_owned(), Some(10))));
+        links[1].filters_vlans = true;
+        assert!(entrance_among(&links, &vlan).is_err_and(|why| why.contains("filters VLANs")));
+        links.push(Link { name: vlan.name(), ..Link::default() });
+        assert_eq!(entrance_among(&links, &vlan), Ok(("br0.v10".to_owned(), None)));
     }
 
     #[test]

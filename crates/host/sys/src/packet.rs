@@ -55,9 +55,22 @@ impl PacketSocket {
         Ok(Self { socket, broadcast })
     }
 
+    /// Opens a socket on the interface with this name. Fails with `ENODEV` if there is none.
+    pub fn open_named(interface: &str, ether_type: u16) -> io::Result<Self> {
+        let any =
+            rustix::net::socket_with(AddressFamily::UNIX, SocketType::DGRAM, SocketFlags::CLOEXEC, None)?;
+        Self::open(rustix::net::netdevice::name_to_index(&any, interface)?, ether_type)
+    }
+
     /// Sends a frame to all stations, from the interface's own MAC address.
     pub fn broadcast(&self, ether_type: u16, payload: &[u8]) -> io::Result<()> {
-        let to = LinkAddress { protocol: ether_type.to_be(), ..self.broadcast };
+        self.send([0xff; 6], ether_type, payload)
+    }
+
+    /// Sends a frame to one MAC address, from the interface's own.
+    pub fn send(&self, mac: [u8; 6], ether_type: u16, payload: &[u8]) -> io::Result<()> {
+        let mut to = LinkAddress { protocol: ether_type.to_be(), ..self.broadcast };
+        to.address[..6].copy_from_slice(&mac);
         rustix::net::sendto(&self.socket, payload, SendFlags::empty(), &to)?;
         Ok(())
     }

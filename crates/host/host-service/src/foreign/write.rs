@@ -41,6 +41,7 @@ pub(crate) fn write(wanted: &NewFile, transfer: &Transfer) -> Result<Made, Strin
         Content::Exact { source, bytes } => {
             (source.to_string(), write_exact(source, *bytes, wanted, transfer))
         }
+        Content::Selftest => (String::new(), write_selftest(wanted, transfer)),
         Content::Restored { source, format } => {
             return super::restore(&StoredItem::find(source)?, *format, wanted, transfer);
         }
@@ -166,6 +167,13 @@ fn write_exact(image: &ForeignImage, bytes: u64, wanted: &NewFile, transfer: &Tr
     }
     let mut target = Target::create(wanted, Some(bytes), transfer)?;
     target.write(&data, 0)?;
+    target.finish(&wanted.path, Some(bytes))
+}
+
+fn write_selftest(wanted: &NewFile, transfer: &Transfer) -> Outcome<Made> {
+    let bytes = wanted.mib.saturating_mul(1 << 20).min(DISK_BYTES_MAXIMUM);
+    let mut target = Target::create(wanted, Some(bytes), transfer)?;
+    target.write(crate::selftest::PROGRAM, 0)?;
     target.finish(&wanted.path, Some(bytes))
 }
 
