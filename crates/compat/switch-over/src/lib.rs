@@ -78,6 +78,16 @@ pub fn check(host: &Host, agents: AgentCheck) -> Result<Cib, HostError> {
     Ok(cib)
 }
 
+/// Returns a warning if this host's settings for Pacemaker set any variable, since Hafen reads none of them.
+#[must_use]
+pub fn unread_settings(host: &Host) -> Option<String> {
+    const SETTINGS: &str = "/etc/default/pacemaker";
+    let text = disk::read_text_optional(&host.paths.at(SETTINGS)).ok()??;
+    let names = obstacles::variables(&text).join(", ");
+    (!names.is_empty())
+        .then(|| format!("Hafen does not read {SETTINGS}, so these will have no effect: {names}"))
+}
+
 /// Switches the first host over. Returns the command line to run on each other host, by name. Calling it again issues new tokens.
 ///
 /// # Errors

@@ -25,6 +25,9 @@ pub(super) fn obstacles(cib: &Cib, conf: &CorosyncConf) -> Vec<String> {
         }
     }
     found.extend(sbd::obstacles_in(cib));
+    if cib.property_boolean("shutdown-lock") {
+        found.push("shutdown-lock is not supported. Remove that property".to_owned());
+    }
     let bundles = cib.resources().into_iter().flat_map(|section| section.children_named("bundle"));
     found.extend(bundles.filter_map(|bundle| {
         Some(format!(
@@ -59,10 +62,26 @@ fn unsupported(cib: &Cib, resource: Resource<'_>) -> Option<&'static str> {
         ("pacemaker", "controld" | "o2cb") if !is_at_rest(cib, resource) => Some(
             "DLM asks Pacemaker for fencing. Stop this resource, and start it again when hafen-pacemaker is installed",
         ),
+        (_, "ClusterMon") if resource.instance_attribute("extra_options").is_some_and(has_external_agent) => {
+            Some(
+                "crm_mon calls no external agent (-E). Delete this resource, and use alerts after the switch-over",
+            )
+        }
         _ => resource
             .meta("remote-node")
             .map(|_| "guest nodes must be removed, and join again after the switch-over"),
     }
+}
+
+fn has_external_agent(options: &str) -> bool {
+    options.split_whitespace().any(|word| word.starts_with("-E") || word.starts_with("--external-agent"))
+}
+
+/// Returns the names of Pacemaker's variables that a file sets.
+pub(super) fn variables(text: &str) -> Vec<&str> {
+    let names =
+        text.lines().filter_map(|line| Some(line.trim().trim_start_matches("export ").split_once('=')?.0));
+    names.filter(|name| name.starts_with("PCMK_")).collect()
 }
 
 #[cfg(test)]
@@ -109,6 +128,26 @@ mod tests {
         assert!(with("Stopped", &[("monitor", 8, 0)]));
         assert!(with("Stopped", &[("stop", 9, 1)]));
         assert!(with("Stopped", &[("monitor", 3, 7), ("start", -1, 193)]));
+    }
+
+    #[test]
+    fn settings_that_would_silently_stop_working_are_named() {
+        assert!(
+            found(r#""have-watchdog" value="false""#, r#""shutdown-lock" value="true""#)
+                .contains("shutdown-lock")
+        );
+        let monitor = |options: &str| {
+            let pair = format!(r#"<nvpair id="e" name="extra_options" value="{options}"/>"#);
+            found(
+                r#""Dummy">"#,
+                &format!(r#""ClusterMon"><instance_attributes id="i">{pair}</instance_attributes>"#),
+            )
+        };
+        assert!(monitor("-r -E /usr/local/bin/page").starts_with("r: crm_mon"));
+        assert_eq!(monitor("-r"), "");
+        let text =
+            "# PCMK_debug=no\nPCMK_node_start_state=standby\n export PCMK_logfile=/x\nVALGRIND_OPTS=-q\n";
+        assert_eq!(variables(text), ["PCMK_node_start_state", "PCMK_logfile"]);
     }
 
     #[test]

@@ -32,6 +32,9 @@ pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) ->
             let (hosts, resources) = (cib.configured_nodes().count(), cib.primitives().count());
             outln!("The cluster can be switched over (hosts: {hosts}, resources: {resources}).");
             switch_over_sbd::announce(&host, &cib);
+            if let Some(warning) = hafen_switch_over::unread_settings(&host) {
+                eprintln!("warning: {warning}");
+            }
             outln!("Run this check on all hosts, then on one: hafen switch-over begin");
         }
         SwitchOverCommand::Begin => {
