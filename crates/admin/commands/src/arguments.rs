@@ -228,7 +228,7 @@ pub(crate) enum Command {
         /// Leave the hosts on. `systemctl start hafen` on each starts the cluster again
         #[arg(long, conflicts_with = "cancel")]
         keep_on: bool,
-        /// Have all VMs off within this time, such as 5m. Those that are too slow are powered off
+        /// Have all VMs off within this time, such as 5m, even in maintenance mode. Those that are too slow are powered off
         #[arg(long, value_name = "TIME", conflicts_with = "cancel", value_parser = duration_ms)]
         within: Option<u64>,
         /// Cancel a shutdown while VMs are still stopping

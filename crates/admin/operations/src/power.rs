@@ -3,6 +3,7 @@
 mod affinity;
 mod listing;
 mod task;
+mod unmanaged;
 
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -21,6 +22,7 @@ pub use affinity::{Affinity, AffinityRule, affinity_rules};
 pub use hafen_procedures::power::{ActReply, PowerAction};
 pub use listing::{VmListing, list_vms};
 pub use task::Power;
+pub use unmanaged::UnmanagedVm;
 
 use crate::capacity::set_value;
 use crate::{Cluster, Failure, Switch, switch, vms_with_tag};
@@ -75,7 +77,7 @@ impl VmTarget {
             action == PowerAction::Reboot || action == PowerAction::Reset && target.has_reset_button();
         let why = match action {
             _ if parents.any(|parent| parent.kind() == ResourceKind::Clone) => "is a clone",
-            PowerAction::Resume => return Ok(target),
+            PowerAction::Resume | PowerAction::Stop => return Ok(target),
             _ if vm.meta("remote-node").is_some() => "is a guest node, whose connection would fail",
             _ if boots_in_place && parameter("monitor_scripts").is_some() => {
                 "has monitor_scripts, which would fail while it boots"

@@ -8,6 +8,7 @@ use hafen_cib::{Cib, Element};
 use hafen_scheduler::score;
 
 use crate::capacity::set_value;
+use crate::power::UnmanagedVm;
 use crate::{Cluster, Failure, Switch, TransientChange, switch};
 
 /// The meta attribute of a resource that is stopped only until all hosts have booted.
@@ -124,6 +125,23 @@ impl Cluster {
             ended.into_iter().for_each(|(id, to)| drop(switch(cib, &id, to)));
             Ok(())
         })
+    }
+
+    /// Divides the time of a shutdown. Returns how long the unmanaged guests may take, which go first, and the time that is left
+    /// for the other VMs if any run. All times are in milliseconds.
+    pub fn divide_shutdown_ms(
+        &mut self,
+        within_ms: u64,
+        unmanaged: &[UnmanagedVm],
+    ) -> Result<(u64, Option<u64>), Failure> {
+        if unmanaged.is_empty() {
+            return Ok((0, Some(within_ms)));
+        }
+        let status = self.running()?.status()?;
+        let mut running = status.resources.iter().filter(|one| one.virtual_machine && !one.hosts.is_empty());
+        let has_others = running.any(|one| unmanaged.iter().all(|vm| vm.id != one.id));
+        let rest_ms = has_others.then_some(within_ms / 2);
+        Ok(((within_ms - rest_ms.unwrap_or(0)).saturating_sub(ROUND_OVERHEAD_MS), rest_ms))
     }
 
     /// Returns how long each guest may take to shut down if all must be off within `within_ms`, in milliseconds.

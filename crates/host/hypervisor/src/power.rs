@@ -1,4 +1,4 @@
-//! Powers off, reboots, resets, pauses and resumes the VMs that Hafen's agents run on this host.
+//! Shuts down, powers off, reboots, resets, pauses and resumes the VMs that Hafen's agents run on this host.
 //!
 //! A request can arrive late or twice. So it names one instance of the VM, and its ID is recorded before it is carried out.
 //! Only the copy that the agent has seen running counts as the VM. Otherwise a resume could run a second copy.

@@ -99,7 +99,8 @@ fn call(client: &mut Client, domain: &Domain, action: PowerAction) -> Result<(),
         PowerAction::Reset => client.reset(domain)?,
         PowerAction::Pause => client.suspend(domain)?,
         PowerAction::Resume => client.resume(domain)?,
-        PowerAction::Start | PowerAction::Stop | PowerAction::ForceOff => {
+        PowerAction::Stop => client.shut_down(domain)?,
+        PowerAction::Start | PowerAction::ForceOff => {
             return Err(super::unsupported(action));
         }
     }

@@ -53,6 +53,7 @@ pub(super) fn act(
             return Err(REBOOT_ENDS_IT.to_owned());
         }
         ("running", PowerAction::Reboot) => ("send-key", json!({ "keys": keys })),
+        ("running", PowerAction::Stop) => ("system_powerdown", Value::Null),
         ("running", PowerAction::Reset) => ("system_reset", Value::Null),
         (state, _) => return Err(format!("QEMU is in the run state '{state}'")),
     };

@@ -50,7 +50,8 @@ pub(super) fn act(
             return Err(REBOOT_ENDS_IT.to_owned());
         }
         (PowerAction::Reboot, false) => drop(xl.run("reboot", &["-F", &id.to_string()])?),
-        (PowerAction::Start | PowerAction::Stop | PowerAction::Reset, false) => {
+        (PowerAction::Stop, false) => drop(xl.run("shutdown", &["-F", &id.to_string()])?),
+        (PowerAction::Start | PowerAction::Reset, false) => {
             return Err(super::unsupported(action));
         }
     }
