@@ -180,6 +180,23 @@ impl VmDefinition {
         }
     }
 
+    /// Checks that accepting brings back no disk that this definition has lost since one of its `earlier` versions.
+    pub fn must_not_regain_xl_disks(&self, accepted: &Self, earlier: &[Self]) -> Result<(), String> {
+        let has = |vm: &Self, disk: &Disk| {
+            let wanted = drives(std::iter::once(disk.clone()));
+            vm.disks.iter().any(|one| drives(std::iter::once(one.clone())) == wanted)
+        };
+        let mut added = accepted.disks.iter().filter(|disk| disk.role != PathRole::Iso && !has(self, disk));
+        match added.find(|disk| earlier.iter().any(|vm| has(vm, disk))) {
+            None => Ok(()),
+            Some(Disk { source, target, .. }) => Err(format!(
+                "{0} runs with {source} as {target}, which was removed from its definition. \
+                 Restart {0} to apply the removal, or add the disk again with `hafen vm edit`",
+                self.name
+            )),
+        }
+    }
+
     /// Copies from the running domain the drives that differ between two states. Each keeps its position, since the first one
     /// boots.
     fn with_xl_changes(&self, running: &[String], before: &Hardware, now: &Hardware) -> Result<Self, String> {
@@ -218,5 +235,28 @@ impl VmDefinition {
         let live = running.iter().filter(|one| disk(one).is_some());
         let disks = list(live.map(kept).chain(empty_drives.filter(|drive| !is_filled(drive))));
         Self::parse(&config.with("disk", &disks).into_text())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn accept_does_not_bring_back_an_xl_disk_that_was_removed_before_a_migration() {
+        let specifications = |names: &str| -> Vec<String> {
+            names.chars().map(|name| format!("/{name},,xvd{name}")).collect()
+        };
+        let defined = |names: &str| {
+            let text = format!("name='web'\ndisk=['{}']", specifications(names).join("', '"));
+            VmDefinition::parse(&text).expect("read")
+        };
+        let accept = |names: &str| {
+            let (vm, running) = (defined("a"), specifications(names));
+            let accepted = vm.accepting_xl(&running, &vm.agreed_xl(&running, None)).expect("merged");
+            vm.must_not_regain_xl_disks(&accepted, &[defined("ab")])
+        };
+        assert!(accept("ab").is_err_and(|why| why.contains("with /b as xvdb")));
+        assert_eq!(accept("ac"), Ok(()));
     }
 }

@@ -308,6 +308,13 @@ impl Cluster {
         } else {
             change.hosts.ask(&host, &GetLiveDefinition { vm: old.clone() })?
         };
+        // After a migration, an xl domain's host cannot distinguish a disk that an edit has removed from an attached one.
+        if old.hypervisor == Hypervisor::Xl && live.disks != old.disks {
+            let history = self.definition_history(vm)?;
+            let earlier: Vec<_> =
+                history.iter().filter_map(|(_, before, _)| VmDefinition::parse(before).ok()).collect();
+            old.must_not_regain_xl_disks(&live, &earlier).map_err(Failure::Machine)?;
+        }
         let how = change.redefine(vm, live, false, restrict)?.against(&old);
         change.lines.extend(how.map(|how| format!("  The definition will {how}.")));
         self.foresee(change)
