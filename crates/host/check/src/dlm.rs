@@ -1,4 +1,4 @@
-//! Checks that the DLM can connect the hosts. If it cannot, all locks hang.
+//! Checks that only the cluster starts the lock services, and that the DLM can connect the hosts. If it cannot, all locks hang.
 
 use hafen_cib::Cib;
 use hafen_membership::link::dlm;
@@ -7,6 +7,14 @@ use hafen_system::Host;
 use hafen_system::corosync_conf::NodeEntry;
 
 use crate::{CheckInput, CheckResults, Topic};
+
+/// The units of the lock services, each with the types of the agents that run the service instead.
+pub(crate) const LOCK_UNITS: [(&str, &[&str]); 4] = [
+    ("dlm", &["dlm", "controld"]),
+    ("lvmlockd", &["lvmlockd"]),
+    ("lvmlocks", &["lvmlockd"]),
+    ("o2cb", &["o2cb"]),
+];
 
 /// Asks these hosts about their DLM, if the cluster has one.
 pub(crate) fn collect(host: &Host, nodes: &[NodeEntry], input: &mut CheckInput) {
@@ -29,7 +37,33 @@ fn is_down(input: &CheckInput, fault: &SctpFault) -> bool {
     states.any(|state| Some(state.to) == id && state.link == *link && !state.connected)
 }
 
+fn judge_units(input: &CheckInput, lines: &mut CheckResults) {
+    let Some(cib) = &input.cib else { return };
+    // A resource of the class `systemd` needs its unit unmasked.
+    let has_agent = |types: &[&str]| {
+        cib.primitives().any(|one| one.class() == "ocf" && types.contains(&one.agent_type()))
+    };
+    let controlled: Vec<&str> =
+        LOCK_UNITS.into_iter().filter(|(_, types)| has_agent(types)).map(|(unit, _)| unit).collect();
+    for facts in input.known() {
+        let enabled = facts.check.enabled_lock_units.iter().map(String::as_str);
+        let units: Vec<&str> = enabled.filter(|unit| controlled.contains(unit)).collect();
+        if !units.is_empty() {
+            lines.warning(
+                Topic::Cluster,
+                format!(
+                    "systemd starts {} when {} boots, which only the cluster may do",
+                    units.join(", "),
+                    facts.name
+                ),
+                format!("Run `systemctl mask {}` on {}. That stops nothing", units.join(" "), facts.name),
+            );
+        }
+    }
+}
+
 pub(crate) fn judge(input: &CheckInput, lines: &mut CheckResults) {
+    judge_units(input, lines);
     let Some(conf) = &input.conf else { return };
     for (what, hint) in input.sctp_faults.iter().filter(|fault| !is_down(input, fault)).map(SctpFault::texts)
     {
@@ -91,6 +125,22 @@ mod tests {
         };
         assert_eq!(of(true), [Level::Error]);
         assert!(of(false).is_empty());
+    }
+
+    #[test]
+    fn an_enabled_lock_unit_is_reported_if_the_cluster_runs_that_service() {
+        let of = |class: &str, unit: &str| {
+            let xml = format!(
+                "<cib><configuration><resources><primitive id='locks' class='{class}' provider='hafen' type='dlm'/>\
+                 </resources></configuration></cib>"
+            );
+            let mut input =
+                CheckInput { cib: Some(Cib::parse(&xml).expect("a CIB")), ..CheckInput::default() };
+            input.facts.check.enabled_lock_units.push(unit.to_owned());
+            levels(input)
+        };
+        assert_eq!(of("ocf", "dlm"), [Level::Warning]);
+        assert!(of("ocf", "lvmlockd").is_empty() && of("systemd", "dlm").is_empty());
     }
 
     #[test]

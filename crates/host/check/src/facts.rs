@@ -40,7 +40,18 @@ pub(crate) fn gather(host: &Host) -> CheckFacts {
         renewal_under_way: renewal::is_under_way(host).unwrap_or(true),
         key_renewal_under_way: renewal::corosync::is_under_way(host),
         kept_out: ring_check::reason(&host.paths),
+        enabled_lock_units: enabled_lock_units(&host.paths.at("/etc/systemd/system")),
     }
+}
+
+/// Reads the links in systemd's folder. A masked unit keeps the link that has enabled it.
+fn enabled_lock_units(folder: &Path) -> Vec<String> {
+    let is_enabled = |unit: &&str| {
+        let file = format!("{unit}.service");
+        let is_masked = fs::read_link(folder.join(&file)).is_ok_and(|to| to == Path::new("/dev/null"));
+        !is_masked && folder.join("multi-user.target.wants").join(&file).exists()
+    };
+    crate::dlm::LOCK_UNITS.into_iter().map(|(unit, _)| unit).filter(is_enabled).map(str::to_owned).collect()
 }
 
 /// Resolves names in parallel. A name without a reply in time counts as unresolved, and its thread is left to finish by itself.
@@ -166,6 +177,18 @@ mod tests {
     fn two_ports_of_a_card_are_one_piece_of_hardware() {
         assert_eq!(card("0000:03:00.1"), card("0000:03:00.0"));
         assert_eq!(card("virtio0"), "virtio0");
+    }
+
+    #[test]
+    fn a_masked_lock_unit_is_not_enabled() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let wants = folder.path().join("multi-user.target.wants");
+        fs::create_dir_all(&wants).expect("made");
+        for file in ["dlm.service", "lvmlockd.service", "ssh.service"] {
+            fs::write(wants.join(file), "").expect("written");
+        }
+        std::os::unix::fs::symlink("/dev/null", folder.path().join("dlm.service")).expect("masked");
+        assert_eq!(enabled_lock_units(folder.path()), ["lvmlockd"]);
     }
 
     #[test]

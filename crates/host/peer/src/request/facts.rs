@@ -81,6 +81,8 @@ pub struct CheckFacts {
     pub key_renewal_under_way: bool,
     /// The reason, if the ring check keeps Corosync from starting.
     pub kept_out: Option<String>,
+    /// The units of the DLM, lvmlockd and OCFS2's cluster stack that systemd starts at boot.
+    pub enabled_lock_units: Vec<String>,
 }
 
 impl CheckFacts {
