@@ -1,6 +1,8 @@
 //! `hafen switch-over`.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -10,6 +12,7 @@ use hafen_cib::{Cib, PairIds};
 use hafen_client::{Client, Waiting};
 use hafen_membership::switch_over_state::MAINTENANCE;
 use hafen_membership::{join, switch_over_state};
+use hafen_node::store::Store;
 use hafen_operations::{Cluster, Failure, Scope};
 use hafen_system::{Host, HostError, disk, surroundings};
 use hafen_vm_config::{VmAgent, virtual_machines};
@@ -23,6 +26,8 @@ use crate::target;
 
 /// Interval between checks whether all hosts have probed their resources.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// The daemon's store among the files that a cancel keeps.
+const STORE_FOLDER: &str = "cib";
 
 pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let host = hafen_switch_over::as_node(this_host()?);
@@ -94,6 +99,19 @@ fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
     outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
     if let Some(folder) = kept {
         outln!("Hafen's files are kept in {}.", folder.display());
+        let last = last.or_else(|| {
+            let store = folder.join(STORE_FOLDER);
+            let stored = stored_configuration(&store);
+            match &stored {
+                Ok(_) => eprintln!("warning: the daemon did not answer, so this host's stored configuration is used. It may be outdated"),
+                Err(error) => eprintln!(
+                    "warning: the changes made in Hafen are not exported, because the daemon did not answer and {} cannot be read \
+                     ({error}). Cancel on another host to get them",
+                    store.display()
+                ),
+            }
+            stored.ok().map(shown)
+        });
         if let Some((first, last)) = first.zip(last).filter(|(first, last)| first != last) {
             let file = folder.join("configuration.crm");
             disk::write_whole(&file, last.as_bytes(), 0o600)?;
@@ -112,6 +130,19 @@ fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
         outln!("Next, run there: hafen switch-over cancel");
     }
     Ok(())
+}
+
+/// Reads the configuration from the files of a daemon's store, without changing them.
+fn stored_configuration(folder: &Path) -> anyhow::Result<Cib> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_file() {
+            files.insert(entry.file_name().to_string_lossy().into_owned(), fs::read(entry.path())?);
+        }
+    }
+    let recovered = Store::recover::<Cib>(&files, || Err("it has no intact snapshot".to_owned()));
+    Ok(recovered.map_err(anyhow::Error::msg)?.1.state)
 }
 
 /// Returns a message for each resource whose agent Pacemaker can run and Hafen cannot. An agent that is merely not installed here
@@ -212,5 +243,21 @@ fn await_all_hosts(client: &mut Client, timeout: Duration) -> anyhow::Result<()>
         };
         anyhow::ensure!(Instant::now() < end, error);
         std::thread::sleep(LOOK_INTERVAL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_configuration_is_read_from_the_store_without_a_daemon() {
+        let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/../../host/daemon/samples/ce8a39a");
+        let cib =
+            stored_configuration(&Path::new(sample).join("var/lib/hafen").join(STORE_FOLDER)).expect("read");
+        let expected = fs::read_to_string(Path::new(sample).join("expected.xml")).expect("a sample");
+        let xml = |cib: &Cib| cib.configuration().expect("a configuration").to_xml();
+        assert_eq!(xml(&cib), xml(&Cib::parse(&expected).expect("a CIB")));
+        assert!(stored_configuration(tempfile::tempdir().expect("a folder").path()).is_err());
     }
 }
