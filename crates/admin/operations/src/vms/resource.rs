@@ -219,10 +219,20 @@ impl PreparedChange {
             .filter(|one| one.attribute("timeout") == Some(OLD_MIGRATION_TIMEOUT))
             .map(Element::node);
         let is_undecided = resource.instance_attribute("assume_shared_storage").is_none();
-        if let Some(why) = self.why_immovable(&guest, fit).filter(|_| resource.meta_boolean("allow-migrate"))
-        {
-            self.lines.push(format!("  It moves by shutdown and start, because {why}."));
-            set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
+        let old = VmDefinition::stored(&self.base, id).and_then(Result::ok).unwrap_or_default();
+        match (self.why_immovable(&guest, fit), resource.meta_boolean("allow-migrate")) {
+            (Some(why), true) => {
+                self.lines.push(format!("  It moves by shutdown and start, because {why}."));
+                set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
+            }
+            (None, false) if old.immovable.is_some() => {
+                self.lines.push(
+                    "  It migrates live from now on, unless it still runs with the old definition."
+                        .to_owned(),
+                );
+                set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", true);
+            }
+            _ => {}
         }
         // The hosts have just proved that the storage is shared, which libvirt cannot detect.
         let is_shared = fit.offers.values().any(|offer| offer.looks_local)
@@ -242,8 +252,7 @@ impl PreparedChange {
             }
         }
         self.lines.extend(fit.words().lines().skip(1).map(str::to_owned));
-        let known = VmDefinition::stored(&self.base, id).and_then(Result::ok).unwrap_or_default().unchecked;
-        let unchecked: Vec<String> = guest.unchecked.difference(&known).cloned().collect();
+        let unchecked: Vec<String> = guest.unchecked.difference(&old.unchecked).cloned().collect();
         if !unchecked.is_empty() {
             self.lines.push(format!(
                 "  Not checked on the hosts: {}. Hafen has no test for that, so a problem shows only when the VM starts there.",
@@ -332,5 +341,46 @@ impl PreparedChange {
             start.with("transition-key", "0:0:0:import").with("op-digest", &parameters_digest(&parameters));
         }
         cib
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::vms::Hosts;
+
+    /// Stores a definition of `web` with these devices, and returns whether the VM may then migrate.
+    fn migrates_with(cib: &mut Cib, devices: &str) -> bool {
+        let xml = format!(
+            "<domain type='kvm'><name>web</name><memory unit='GiB'>1</memory><vcpu>1</vcpu>\
+             <os><type arch='x86_64' machine='q35'>hvm</type></os><devices>{devices}</devices></domain>"
+        );
+        let guest = VmDefinition::parse(&xml).expect("a definition");
+        let fit = Fit {
+            home: "a".to_owned(),
+            offers: BTreeMap::new(),
+            ties: BTreeMap::new(),
+            partly_checked: BTreeSet::new(),
+            unconfirmed: BTreeSet::new(),
+        };
+        let mut change = PreparedChange::unchanged(cib.clone(), Hosts::default());
+        if cib.resource("web").is_none() {
+            change.add(&guest, &[]);
+        }
+        change.store("web", guest, &fit);
+        *cib = change.work;
+        cib.resource("web").expect("the VM").meta_boolean("allow-migrate")
+    }
+
+    #[test]
+    fn a_vm_migrates_again_without_its_passed_through_device_unless_the_user_forbids_it() {
+        let mut cib = Cib::new();
+        assert!(!migrates_with(&mut cib, "<hostdev type='usb'/>"));
+        assert!(migrates_with(&mut cib, ""));
+        let primitive = cib.resource("web").expect("the VM").element().node();
+        set_value(&mut cib, primitive, "meta_attributes", "allow-migrate", false);
+        assert!(!migrates_with(&mut cib, ""));
     }
 }
