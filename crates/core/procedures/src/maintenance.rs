@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use checks::listed;
 pub use checks::{Schedule, schedule};
 pub use facts::{
     ClusterFacts, FailedOperation, Finding, HostFacts, NoAnswer, Observer, Obstacle, Presence, ResourceFacts,
@@ -234,6 +235,11 @@ impl State {
     /// Records that a host has refused an effect. The next step halts.
     pub fn refused(&mut self, why: String) {
         self.problem = Some(why);
+    }
+
+    /// Goes on at a later phase, for a procedure that takes the host down by itself.
+    pub(crate) fn resume_at(&mut self, phase: Phase, now_ms: u64) {
+        (self.phase, self.since_ms) = (phase, now_ms);
     }
 
     /// Returns the host whose standby the cluster must not carry out at the cost of a stop. If the job allows stops, that holds

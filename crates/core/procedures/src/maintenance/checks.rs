@@ -42,7 +42,7 @@ pub(super) fn joined(items: impl IntoIterator<Item = impl AsRef<str>>, separator
     }
 }
 
-pub(super) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+pub(crate) fn listed(names: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     joined(names, ", ")
 }
 

@@ -63,7 +63,7 @@ pub enum Presence {
 }
 
 impl Presence {
-    pub(super) fn is_member(self) -> bool {
+    pub(crate) fn is_member(self) -> bool {
         matches!(self, Self::Online | Self::Standby | Self::Maintenance)
     }
 }
@@ -104,7 +104,7 @@ pub struct ClusterFacts {
 }
 
 impl ClusterFacts {
-    pub(super) fn presence(&self, host: &str) -> Presence {
+    pub(crate) fn presence(&self, host: &str) -> Presence {
         self.hosts.get(host).copied().unwrap_or(Presence::Offline)
     }
 
@@ -113,7 +113,7 @@ impl ClusterFacts {
     }
 
     /// Returns the resources that are active on a host.
-    pub(super) fn on<'a>(&'a self, host: &'a str) -> impl Iterator<Item = (&'a String, &'a ResourceFacts)> {
+    pub(crate) fn on<'a>(&'a self, host: &'a str) -> impl Iterator<Item = (&'a String, &'a ResourceFacts)> {
         self.resources.iter().filter(move |(_, one)| one.hosts.iter().any(|on| on == host))
     }
 
@@ -122,7 +122,7 @@ impl ClusterFacts {
     }
 
     /// Returns the one host on which a resource runs.
-    pub(super) fn host_of(&self, resource: &str) -> Option<&str> {
+    pub(crate) fn host_of(&self, resource: &str) -> Option<&str> {
         match self.resources.get(resource).filter(|one| one.is_running)?.hosts.as_slice() {
             [host] => Some(host),
             _ => None,
