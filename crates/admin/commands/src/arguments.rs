@@ -11,6 +11,7 @@ mod incident;
 mod maintenance;
 pub(crate) mod restore;
 mod safety;
+mod selftest;
 mod setup;
 mod site;
 mod task;
@@ -37,6 +38,7 @@ pub(crate) use safety::{
     AlarmArguments, AlarmCommand, BudgetArguments, CheckArguments, ExplainArguments, FenceAdd, FenceChange,
     FenceCommand, HostConfirmation, QuorumArguments, QuorumCommand,
 };
+pub(crate) use selftest::SelftestArguments;
 pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, QuorumDeviceCommand,
     SwitchOverCommand, TuneArguments,
@@ -290,6 +292,13 @@ pub(crate) enum Command {
         Examples:\n  hafen check\n  hafen check --quiet\n  hafen check --json\n\nExit status 1: there are errors."
     )]
     Check(CheckArguments),
+    /// Prove the cluster with a small VM of its own
+    ///
+    /// The VM starts on each host and from each pool, migrates around, answers over each bridge and VLAN, and gets a snapshot and a
+    /// backup. Each fence device is asked about its hosts. The VM is removed afterwards, also after a cancel.
+    #[command(after_help = "Examples:\n  hafen selftest\n  hafen selftest --disruptive --report report.md\n  \
+        hafen selftest --last\n\nExit status 1: a check has failed.")]
+    Selftest(SelftestArguments),
     /// Estimate the recovery time after a host failure, and show the slowest steps
     #[command(after_help = "Examples:\n  hafen budget\n  hafen budget host2 --json")]
     Budget(BudgetArguments),

@@ -75,6 +75,7 @@ fn changes_cluster(command: &Command) -> bool {
         Command::Alarm(arguments) => arguments.command.is_some(),
         Command::Quorum(arguments) => arguments.command.is_some(),
         Command::Update(_) => true,
+        Command::Selftest(arguments) => !arguments.last,
         Command::Balance { apply, .. } => *apply,
         Command::SwitchOver(command) => !matches!(command, SwitchOverCommand::Check),
         Command::Node(_) | Command::Shutdown { .. } | Command::Remove { .. } | Command::Leave { .. } => true,

@@ -1,4 +1,16 @@
 //! `hafen selftest`, which proves a cluster with a small VM of its own.
 
+mod actions;
 pub mod calls;
+mod fencing;
 pub mod measured;
+mod report;
+mod task;
+
+pub use hafen_procedures::selftest::report::Network;
+
+pub use self::fencing::AskFenceDevices;
+pub use self::report::{HostGroup, Report};
+pub(crate) use self::task::MARK;
+pub use self::task::{Selftest, VM, has_test_vm};
+pub use crate::vms::Survey;

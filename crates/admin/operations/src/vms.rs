@@ -28,6 +28,7 @@ mod recheck;
 mod rename;
 mod resource;
 mod restore;
+mod selftest;
 mod sizes;
 mod snapshots;
 mod space;
@@ -57,7 +58,7 @@ pub use devices::{CardListing, ChangeDevices, DeviceSpec, DriveListing, Pending,
 pub(crate) use disks::{NewDisks, is_silent};
 pub use firmware::{FirmwareSources, vms_with_unsynced_tpm};
 pub use foreign::{ForeignSpec, ImportVm, PreparedImport};
-pub(crate) use hosts::Hosts;
+pub(crate) use hosts::{Hosts, in_parallel};
 pub use import::Import;
 pub use labels::{
     NOTES_BYTES_MAXIMUM, TAGS_MAXIMUM, notes_of, set_notes, set_tags, tags_by_object, tags_of, vms_with_tag,
@@ -71,6 +72,7 @@ pub(crate) use restore::settings_file;
 pub use restore::{
     ConfigurationPart, MissingVms, RestoreInPlace, RestoreInSeries, RestoreSpec, TestReport, TestRestore,
 };
+pub use selftest::Survey;
 pub(crate) use sizes::fill_host;
 pub use sizes::largest_host;
 pub use snapshots::{ChangeSnapshot, LayerSpec, LayerWork, MoveDisk, SnapshotListing, snapshots_of};

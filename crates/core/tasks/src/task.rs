@@ -76,6 +76,7 @@ pub enum TaskKind {
     PruneBackups,
     SiteApply,
     Fix,
+    Selftest,
     /// A kind from a later release.
     #[default]
     #[serde(other)]
@@ -112,6 +113,7 @@ impl TaskKind {
             Self::PruneBackups => "prune-backups",
             Self::SiteApply => "site-apply",
             Self::Fix => "fix",
+            Self::Selftest => "selftest",
             Self::Unknown => "unknown",
         }
     }

@@ -31,9 +31,16 @@ pub(crate) struct Tracker {
     changed: BTreeMap<String, (AlertStatus, u64)>,
 }
 
+/// Whether a cause is about the VM of `hafen selftest`, which reports its failures itself.
+fn is_of_test_vm(key: &str) -> bool {
+    key.split_once('/').is_some_and(|(_, name)| name == hafen_operations::selftest::VM)
+}
+
 impl Tracker {
     pub(crate) fn signal(&mut self, now: Now, signal: FailureSignal) {
-        self.signals.entry(signal.key()).or_insert((now.monotonic_ms, signal));
+        if !is_of_test_vm(&signal.key()) {
+            self.signals.entry(signal.key()).or_insert((now.monotonic_ms, signal));
+        }
     }
 
     /// Drops the signals that another sender has handled between two ledgers.
@@ -71,7 +78,7 @@ impl Tracker {
         let is_new = |key: &String| !ledger.records.get(key).is_some_and(|record| record.open);
         self.present.retain(|key, _| found.contains_key(key) && is_new(key));
         let mut since: BTreeMap<String, u64> = BTreeMap::new();
-        for (key, grace_ms) in found.iter().filter(|(key, _)| is_new(key)) {
+        for (key, grace_ms) in found.iter().filter(|(key, _)| is_new(key) && !is_of_test_vm(key)) {
             let first = *self.present.entry(key.clone()).or_insert(now.monotonic_ms);
             since.insert(key.clone(), first + grace_ms);
         }

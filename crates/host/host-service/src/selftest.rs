@@ -8,11 +8,12 @@ pub(crate) mod watch;
 use std::fs;
 use std::path::Path;
 
+use hafen_operations::selftest::AskFenceDevices;
 use hafen_operations::selftest::calls::{Hardware, PhysicalCard, ReadHardware};
 use hafen_system::inspect::{entries, name_of, text};
 use hafen_system::watchdogs;
 
-use crate::host_requests::own_host;
+use crate::host_requests::{daemon, own_host};
 use crate::methods::Methods;
 use crate::{details, hardware, xl};
 
@@ -24,6 +25,9 @@ const CARDS_MAXIMUM: usize = 32;
 pub(crate) fn add_to(methods: &mut Methods) {
     methods.add(ping::ping);
     watch::add_to(methods);
+    methods.add(|AskFenceDevices { host }| {
+        daemon()?.fence_drill(Some(&host)).map_err(|error| error.to_string())
+    });
     methods.add(|_: ReadHardware| Ok(facts()));
 }
 

@@ -27,6 +27,7 @@ mod mistakes;
 mod power;
 mod recovery;
 mod restores;
+mod selftest;
 mod snapshots;
 mod storage;
 mod templates;
@@ -47,6 +48,11 @@ fn a_guest_from_create_to_delete() {
 #[test]
 fn full_an_image_becomes_a_template_and_its_clones_run() {
     templates::from_an_image_to_running_clones();
+}
+
+#[test]
+fn full_the_selftest_passes_names_a_mistake_and_leaves_nothing() {
+    selftest::passes_names_a_mistake_and_leaves_nothing();
 }
 
 #[test]

@@ -9,7 +9,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 7] = [
     (
         "Status and diagnosis",
-        &["status", "events", "incident", "explain", "check", "alarm", "capacity", "budget"],
+        &["status", "events", "incident", "explain", "check", "selftest", "alarm", "capacity", "budget"],
     ),
     ("VMs and hosts", &["vm", "image", "backup", "node", "update", "task", "balance", "storage", "shutdown"]),
     ("Fencing and quorum", &["fence", "quorum"]),

@@ -22,6 +22,7 @@ mod node;
 mod pki;
 mod quorum;
 mod secret;
+mod selftest;
 mod setup;
 mod shutdown;
 mod site;
@@ -93,6 +94,7 @@ pub fn run(
         Command::Fence(command) => fence::run(command, connection),
         Command::Quorum(arguments) => quorum::run(arguments, connection),
         Command::Check(arguments) => check::run(&arguments),
+        Command::Selftest(arguments) => selftest::run(&arguments, connection),
         Command::Budget(arguments) => budget::run(&arguments, connection),
         Command::Explain(arguments) => explain::run(&arguments, connection),
         Command::Demo(_) | Command::Lab(_) | Command::Net(_) => Err(hand_over::not_installed()),

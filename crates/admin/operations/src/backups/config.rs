@@ -238,7 +238,8 @@ impl BackupSchedule {
         let tags = tags_by_object(cib);
         let has_tag =
             |vm: &str| tags.get(vm).is_some_and(|own| self.tags.iter().any(|tag| own.contains(tag)));
-        let vms = virtual_machines(cib).into_iter().map(|vm| vm.id);
+        let is_test_vm = |vm: &str| vm == crate::selftest::VM && crate::selftest::has_test_vm(cib);
+        let vms = virtual_machines(cib).into_iter().map(|vm| vm.id).filter(|vm| !is_test_vm(vm));
         vms.filter(|vm| (self.all || self.vms.contains(vm) || has_tag(vm)) && !self.exclude.contains(vm))
             .collect()
     }

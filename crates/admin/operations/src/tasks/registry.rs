@@ -42,6 +42,7 @@ static REGISTRY: LazyLock<Registry> = LazyLock::new(|| {
     registry.add::<crate::backups::PruneBackups>();
     registry.add::<crate::ApplySite>();
     registry.add::<crate::ApplyFix>();
+    registry.add::<crate::selftest::Selftest>();
     registry
 });
 

@@ -42,7 +42,7 @@ pub(crate) struct Hosts {
     pub(crate) silent: Vec<String>,
 }
 
-pub(super) fn in_parallel<I: Send, T: Send>(
+pub(crate) fn in_parallel<I: Send, T: Send>(
     items: impl Iterator<Item = I>,
     work: impl Fn(I) -> T + Sync,
 ) -> Vec<T> {

@@ -49,7 +49,7 @@ pub enum Check {
     Migration(String),
     /// The VM answers over this network while it runs on the host, and the host reaches it elsewhere.
     Network(Network),
-    /// A snapshot of the running VM in this pool is created and deleted.
+    /// A snapshot of the running VM in this pool is created.
     Snapshot(String),
     /// The VM is backed up to this target.
     Backup(String),
@@ -69,6 +69,11 @@ pub enum Cause {
     NoHypervisor,
     NoRoom,
     NotConfigured,
+    NoPool,
+    NoBridge,
+    NoBackupTarget,
+    AppendOnly,
+    NotOnXen,
     NotSupported,
     SingleHost,
     /// An earlier failure has left no VM to test with.
@@ -76,17 +81,25 @@ pub enum Cause {
     PoolUnusable,
     PoolNotShared,
     NotCreated,
+    /// A constraint or a failed resource keeps the VM off the host.
+    NotPlaced,
     NotStarted,
+    NotStopped,
     /// The VM runs, but does not answer its own host.
     NoAnswer,
     BridgeMissing,
     /// Frames do not pass between this host and the others.
     NetworkCut,
     MigrationFailed,
+    /// Migrations from two hosts to this one have failed.
+    AcceptsNoMigration,
     /// The VM has booted again instead of migrating live.
     NotLive,
     SnapshotFailed,
     BackupFailed,
+    BackupLeft,
+    /// No means of fencing serves the host.
+    NotCovered,
     /// The device cannot be reached, or refuses the login.
     DeviceRefuses,
     UnknownOutlet,
@@ -106,6 +119,100 @@ pub enum Cause {
     OtherVms,
     /// The cluster could not spare the host.
     NotSafe,
+}
+
+impl Cause {
+    /// Describes the cause, as a sentence without a full stop.
+    #[must_use]
+    pub fn text(self) -> &'static str {
+        match self {
+            Self::HostUnavailable => "The host is not online",
+            Self::OlderRelease => "A host has an older release",
+            Self::NoHypervisor => "The host has neither KVM with libvirt nor xl with HVM",
+            Self::NoRoom => "The host has no room for the test VM",
+            Self::NotConfigured => "No fencing is configured",
+            Self::NoPool => "There is no pool",
+            Self::NoBridge => "No bridge is known, so no pause is measured",
+            Self::NoBackupTarget => "There is no backup target",
+            Self::AppendOnly => "The test could not remove its backup from an append-only target",
+            Self::NotOnXen => "Hafen cannot do that on Xen",
+            Self::NotSupported => "That is not possible here",
+            Self::SingleHost => "That needs a second host",
+            Self::NoVm => "The test VM could not run there",
+            Self::PoolUnusable => "The host cannot use the pool",
+            Self::PoolNotShared => "The pool is not the one that the other hosts see",
+            Self::NotCreated => "The test VM could not be created",
+            Self::NotPlaced => "The cluster keeps the test VM off the host",
+            Self::NotStarted => "The test VM has not started",
+            Self::NotStopped => "The test VM has not stopped",
+            Self::NoAnswer => "The test VM runs, but does not answer its own host",
+            Self::BridgeMissing => "The host lacks the bridge or the VLAN",
+            Self::NetworkCut => "Frames do not pass between the host and others",
+            Self::MigrationFailed => "The migration has failed",
+            Self::AcceptsNoMigration => "The target accepts no migration, from two hosts",
+            Self::NotLive => "The test VM has booted again",
+            Self::SnapshotFailed => "The snapshot has failed",
+            Self::BackupFailed => "The backup has failed",
+            Self::BackupLeft => "The backup of the test VM may be left",
+            Self::NotCovered => "Nothing can fence the host",
+            Self::DeviceRefuses => "The device does not answer, or refuses the login",
+            Self::UnknownOutlet => "The device answers, but does not know the outlet",
+            Self::ReportedOff => "The device reports the running host as off",
+            Self::NotArmed => "The host could not reset itself in time",
+            Self::WrongHost => "The device has switched another host",
+            Self::NotFenced => "The host has kept running",
+            Self::NotRecovered => "The test VM has not come back on another host",
+            Self::HostStaysOff => "The host has not come back",
+            Self::OtherVms => "The test could endanger other VMs",
+            Self::NotSafe => "The cluster could not spare the host",
+        }
+    }
+
+    /// The next step, as a sentence without a full stop.
+    #[must_use]
+    pub fn next_step(self) -> &'static str {
+        match self {
+            Self::HostUnavailable => "Bring it online, and test again",
+            Self::OlderRelease => "Run `hafen update`",
+            Self::NoHypervisor => "If it is to run VMs, see `hafen check`",
+            Self::NoRoom => "See `hafen capacity`",
+            Self::NotConfigured => "See `hafen fence --help`",
+            Self::NoPool => "Define one in the site file, or give --folder",
+            Self::NoBridge => "Give --bridge",
+            Self::NoBackupTarget => "See `hafen backup --help`",
+            Self::AppendOnly => "Test the backup of a real VM",
+            Self::NotOnXen => "Use the means of your storage",
+            Self::NotSupported => "Test it by hand if you need it",
+            Self::SingleHost => "Add one, and test again",
+            Self::NoVm => "Fix the other findings, and test again",
+            Self::PoolUnusable => "Check its mount or its paths to the storage",
+            Self::PoolNotShared => "Give all hosts the same storage",
+            Self::NotCreated => "Check the space and the state of the pool",
+            Self::NotPlaced => "See `hafen status` for failed storage there",
+            Self::NotStarted => "Check the hypervisor and the pool on that host",
+            Self::NotStopped => "Check the hypervisor of its host",
+            Self::NoAnswer => "Check the filters and the STP delay of the bridge",
+            Self::BridgeMissing => "Add it to the site file, and run `hafen site apply`",
+            Self::NetworkCut => "Check its cable, and the VLANs of its switch port",
+            Self::MigrationFailed => "See `hafen check`, and the firewalls of both hosts",
+            Self::AcceptsNoMigration => "Open its ports: for libvirt, TCP 16514 and 49152 to 49215",
+            Self::NotLive => "See `hafen events`",
+            Self::SnapshotFailed => "Check the space of the pool",
+            Self::BackupFailed => "Check that each host reaches the target",
+            Self::BackupLeft => "See `hafen backup list`, and remove it with restic",
+            Self::NotCovered => "See `hafen fence --help`",
+            Self::DeviceRefuses => "Check its address, user and password",
+            Self::UnknownOutlet => "Correct the outlet of the host in its settings",
+            Self::ReportedOff => "Correct the address or the outlet in its settings",
+            Self::NotArmed => "See `hafen fence drill`",
+            Self::WrongHost => "Correct the cables, or the outlets in its settings",
+            Self::NotFenced => "See `hafen fence history`",
+            Self::NotRecovered => "See `hafen incident list`",
+            Self::HostStaysOff => "Switch it on, and have it boot when power returns",
+            Self::OtherVms => "Stop them, and test again",
+            Self::NotSafe => "See `hafen status`, and test again",
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
