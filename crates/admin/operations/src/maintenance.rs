@@ -17,7 +17,7 @@ pub use hafen_procedures::maintenance::{
 use serde::{Deserialize, Serialize};
 
 pub use self::contents::{GetUpdateContents, UpdateContents};
-use self::observer::ClusterObserver;
+pub(crate) use self::observer::{ClusterObserver, run_name};
 use crate::tasks::{
     Admission, FailureCause, Flow, Hold, Migrate, OnConflict, Procedure, Progress, Subject, TaskContext,
     TaskKind, operates_hosts,
@@ -261,7 +261,11 @@ fn advance(job: &Job, state: &mut State, context: &mut TaskContext, is_undo: boo
     Ok(flow)
 }
 
-fn carry_out(effect: Effect, state: &mut State, context: &mut TaskContext) -> Result<Flow, Failure> {
+pub(crate) fn carry_out(
+    effect: Effect,
+    state: &mut State,
+    context: &mut TaskContext,
+) -> Result<Flow, Failure> {
     let (host, reply) = match effect {
         Effect::BeginStandby(host) => {
             return context.cluster().set_host_mode(&[&host], HostMode::Standby).map(|()| Flow::Continue);
@@ -279,7 +283,7 @@ fn carry_out(effect: Effect, state: &mut State, context: &mut TaskContext) -> Re
             return Ok(Flow::Continue);
         }
         Effect::RunUpdate { host, run } => {
-            let call = StartUpdate { run: observer::run_name(&context.id().to_string(), run) };
+            let call = StartUpdate { run: run_name(&context.id().to_string(), run) };
             let reply = context.root().call(&host, &call);
             (host, reply)
         }

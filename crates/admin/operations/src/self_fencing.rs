@@ -20,10 +20,11 @@ use crate::{Cluster, Failure, names};
 pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
-pub(crate) use drill::refuse_second_reset;
 pub use drill::second_reset_warning;
+pub(crate) use drill::{TIMEOUT_MAXIMUM_MS, refuse_second_reset};
 pub use facts::LeaseFacts;
 pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
+pub(crate) use outages::is_card;
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub(crate) use timings::refuse_short_lease;
 pub(crate) use waits::reboot_warning;

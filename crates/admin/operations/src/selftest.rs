@@ -2,6 +2,7 @@
 
 mod actions;
 pub mod calls;
+mod failover;
 mod fencing;
 pub mod measured;
 mod report;
@@ -9,8 +10,9 @@ mod task;
 
 pub use hafen_procedures::selftest::report::Network;
 
+pub use self::failover::{FailHost, ReadBoot};
 pub use self::fencing::AskFenceDevices;
 pub use self::report::{HostGroup, Report};
 pub(crate) use self::task::MARK;
-pub use self::task::{Selftest, VM, has_test_vm};
+pub use self::task::{Selftest, SelftestState, VM, has_test_vm};
 pub use crate::vms::Survey;

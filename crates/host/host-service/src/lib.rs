@@ -32,6 +32,7 @@ mod new_disks;
 mod offers;
 mod platform;
 mod sandbox;
+mod self_failure;
 mod selftest;
 mod test_restore;
 mod vm_requests;

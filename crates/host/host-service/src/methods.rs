@@ -75,6 +75,7 @@ pub(crate) fn all() -> Methods {
     });
     methods.add(hafen_hypervisor::firmware::receive_variables);
     crate::watchdog::add_to(&mut methods);
+    crate::self_failure::add_to(&mut methods);
     crate::lease_disk::add_to(&mut methods);
     crate::import::add_to(&mut methods);
     crate::test_restore::add_to(&mut methods);

@@ -117,7 +117,7 @@ fn suspended(host: &Host) -> PathBuf {
 }
 
 /// An executor that nobody lets continue is replaced by the daemon, like any that hangs.
-fn suspend_feeding(host: &Host, suspend: bool) -> Result<(), String> {
+pub(crate) fn suspend_feeding(host: &Host, suspend: bool) -> Result<(), String> {
     if suspend {
         let pid = executor(host, None)?.pid;
         disk::write_whole(&suspended(host), pid.to_string().as_bytes(), 0o600).map_err(text)?;

@@ -19,20 +19,20 @@ use crate::tasks::Subject;
 use crate::{Cluster, Failure, HostMode, Move, MovePreview, clear_moves, failure_words, is_fence_device};
 
 /// The source of facts for one step.
-pub(super) struct ClusterObserver<'a> {
-    cluster: &'a mut Cluster,
-    task: String,
+pub(crate) struct ClusterObserver<'a> {
+    pub(crate) cluster: &'a mut Cluster,
+    pub(crate) task: String,
     /// The hosts' replies, since a check of all hosts needs each of them many times.
     hosts: BTreeMap<(String, u32), Result<HostFacts, NoAnswer>>,
 }
 
-/// Returns the name under which a host records a run of its update program.
-pub(super) fn run_name(task: &str, run: u32) -> String {
+/// Returns the name under which a host records a run of its update program, or an attempt to fail it.
+pub(crate) fn run_name(task: &str, run: u32) -> String {
     format!("{task}-{run}")
 }
 
 impl<'a> ClusterObserver<'a> {
-    pub(super) fn new(cluster: &'a mut Cluster, task: String) -> Self {
+    pub(crate) fn new(cluster: &'a mut Cluster, task: String) -> Self {
         Self { cluster, task, hosts: BTreeMap::new() }
     }
 

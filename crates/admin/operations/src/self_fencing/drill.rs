@@ -18,7 +18,7 @@ const WATCHDOG_DEVICE: &str = "watchdog";
 /// How long after the watchdog's timeout the drill waits for the loss of the host, besides the time to detect it.
 const RESET_GRACE_MS: u64 = 5_000;
 /// The daemon replaces an executor that is silent for 25 s, and the new one would feed a slower watchdog in time.
-const TIMEOUT_MAXIMUM_MS: u64 = 20_000;
+pub(crate) const TIMEOUT_MAXIMUM_MS: u64 = 20_000;
 
 fn check(device: &str, host: &str, action: &str, result: Result<String, String>) -> FenceCheck {
     FenceCheck {

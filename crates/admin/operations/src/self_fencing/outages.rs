@@ -95,6 +95,11 @@ enum Answering {
     OnlyIndependent,
 }
 
+/// Whether an agent is that of a management card.
+pub(crate) fn is_card(agent: &str) -> bool {
+    CARDS.iter().any(|part| agent.contains(part))
+}
+
 impl Answering {
     fn includes(self, device: &FencingDevice<'_>) -> bool {
         let is_among = |parts: &[&str]| parts.iter().any(|part| device.agent().contains(part));

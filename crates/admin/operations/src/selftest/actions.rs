@@ -58,7 +58,7 @@ pub(super) fn target(cib: &Cib) -> Option<Target> {
 }
 
 /// Makes the test VM run on a host.
-fn place(cib: &mut Cib, host: &str) {
+pub(super) fn place(cib: &mut Cib, host: &str) {
     let preferred = Some(host.to_owned());
     Move { resource: VM.to_owned(), role: "Started", end: None, preferred, banned: None }.put(cib);
     switch(cib, VM, Switch::Start);

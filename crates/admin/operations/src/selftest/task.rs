@@ -9,6 +9,7 @@ use hafen_procedures::selftest::run::{Action, Reply, Run};
 use serde::{Deserialize, Serialize};
 
 use super::calls::ReadHardware;
+use super::failover::Failovers;
 use super::measured::{self, Measurement, Times};
 use super::report::Report;
 use super::{actions, fencing};
@@ -103,6 +104,7 @@ pub struct SelftestState {
     pool_types: BTreeMap<String, String>,
     /// The times of the last round.
     measurements: Vec<Measurement>,
+    failovers: Failovers,
     is_reported: bool,
 }
 
@@ -246,6 +248,12 @@ impl Work {
 }
 
 impl SelftestState {
+    /// The steps around the present failure of a host, which include its drain.
+    #[must_use]
+    pub fn into_maintenance(self) -> crate::maintenance::State {
+        self.failovers.turn.maintenance
+    }
+
     /// Runs one step of the present action. Returns `None` if there is none.
     fn advance(&mut self, context: &mut TaskContext) -> Result<Option<Flow>, Failure> {
         let Some(run) = &mut self.run else { return Ok(None) };
@@ -343,6 +351,13 @@ impl Procedure for Selftest {
             (state.run, state.pool_types) = (Some(Run::new(survey.plan, survey.findings)), survey.pool_types);
             return Ok(Flow::Continue);
         }
+        // The hosts are failed before the VM of the last round is removed.
+        if let Some(run) = state.run.as_mut().filter(|run| self.is_disruptive && run.rounds_left() == 0)
+            && run.action() == Some(&Action::Remove)
+            && let Some(flow) = state.failovers.advance(run, &mut state.measurements, false, context)?
+        {
+            return Ok(flow);
+        }
         if let Some(flow) = state.advance(context)? {
             return Ok(flow);
         }
@@ -361,6 +376,9 @@ impl Procedure for Selftest {
         let Some(run) = state.run.as_mut().filter(|_| !state.is_reported) else {
             return Ok(Flow::Done(String::new()));
         };
+        if let Some(flow) = state.failovers.advance(run, &mut state.measurements, true, context)? {
+            return Ok(flow);
+        }
         // A removal that has begun goes on.
         if !run.is_cancelled && run.action() != Some(&Action::Remove) {
             match state.work.inner.as_mut().map(|inner| inner.drive(true, context)) {

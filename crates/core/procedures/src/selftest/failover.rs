@@ -99,13 +99,15 @@ pub struct Fencing {
     pub errors: String,
 }
 
-/// The test VM, as the watch on another host sees it.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Pulse {
-    pub has_answered: bool,
-    pub silent_ms: u64,
-    /// The longest gap between answers, once the VM has answered from a new boot.
-    pub recovery_ms: Option<u64>,
+/// The test VM, as the watch on another host has heard it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pulse {
+    Answered,
+    /// It has answered from a new boot, after this gap, which began so long ago.
+    Recovered {
+        gap_ms: u64,
+        failed_ms_ago: u64,
+    },
 }
 
 /// The source of facts, besides those of a reboot.
@@ -123,7 +125,7 @@ pub trait Observer: maintenance::Observer {
     /// Returns the recorded fencings of a host, oldest first.
     fn fencings(&mut self, host: &str) -> Result<Vec<Fencing>, Self::Error>;
 
-    /// Reads the watch that runs on this host.
+    /// Reads the watch that runs on this host. Returns `None` until the test VM has answered.
     fn pulse(&mut self, from: &str) -> Option<Pulse>;
 }
 
@@ -283,9 +285,9 @@ impl State {
     /// Whether no further host may be failed.
     #[must_use]
     pub fn ends_the_test(&self) -> bool {
-        self.trials
-            .iter()
-            .any(|one| matches!(one.outcome, Outcome::Failed(Cause::WrongHost | Cause::HostStaysOff)))
+        let is_grave =
+            |one: &Trial| matches!(one.outcome, Outcome::Failed(Cause::WrongHost | Cause::HostStaysOff));
+        self.keeps_standby || self.trials.iter().any(is_grave)
     }
 
     #[must_use]
@@ -310,7 +312,8 @@ impl State {
     pub fn activity(&self, host: &str) -> String {
         match (self.phase, self.attempt.act) {
             (Phase::Plan | Phase::Park | Phase::Choose, _) => format!("Checking that {host} may be failed"),
-            (Phase::Drain | Phase::Check | Phase::Abandon, _) => self.maintenance.activity(),
+            (Phase::Drain, _) => format!("Draining {host}"),
+            (Phase::Check | Phase::Abandon, _) => self.maintenance.activity(),
             (Phase::SwitchOn | Phase::Return | Phase::Restore, _) => {
                 format!("Waiting for {host} to come back")
             }

@@ -12,6 +12,7 @@ use hafen_api::tasks::{
 };
 use hafen_node::api::{LiveDrain, TaskDelivery};
 use hafen_operations::maintenance;
+use hafen_operations::selftest::SelftestState;
 use hafen_operations::tasks::{TaskContext, procedure_names, run_step};
 
 use super::task_requests::TaskRequests;
@@ -141,10 +142,15 @@ impl Tasks {
 
 /// Returns the drain that a task is carrying out.
 fn live_drain(record: &Record) -> Option<LiveDrain> {
-    if !matches!(record.task.kind, TaskKind::Drain | TaskKind::RebootHost | TaskKind::Update) {
-        return None;
-    }
-    let state: maintenance::State = serde_json::from_str(&record.turn().state?).ok()?;
+    let state: maintenance::State = match record.task.kind {
+        TaskKind::Drain | TaskKind::RebootHost | TaskKind::Update => {
+            serde_json::from_str(&record.turn().state?).ok()?
+        }
+        TaskKind::Selftest => {
+            serde_json::from_str::<SelftestState>(&record.turn().state?).ok()?.into_maintenance()
+        }
+        _ => return None,
+    };
     let (host, only) = state.live_drain()?;
     Some(LiveDrain { host: host.to_owned(), only: only.cloned() })
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::gate::Gate;
 use super::steps::{Context, MINUTE_MS, WAIT_TIMEOUT_MS};
-use super::{Act, Attempt, Boot, Effect, Fencing, Level, Observer, Phase, Power, Step, Trial};
+use super::{Act, Attempt, Boot, Effect, Fencing, Level, Observer, Phase, Power, Pulse, Step, Trial};
 use crate::maintenance::{Presence, listed};
 use crate::selftest::report::{Cause, Outcome};
 
@@ -17,8 +17,6 @@ const ORDER_TIMEOUT_MS: u64 = 5 * MINUTE_MS;
 const RETURN_TIMEOUT_MS: u64 = 30 * MINUTE_MS;
 /// How long after its watchdog's timeout, or after its fencing, a host may still answer.
 const GRACE_MS: u64 = 5_000;
-/// How long the test VM must be silent before that counts as the host's failure.
-const SILENCE_MS: u64 = 1_000;
 
 impl<O: Observer> Context<'_, O> {
     pub(super) fn choose(&mut self) -> Result<Step, O::Error> {
@@ -204,15 +202,12 @@ impl<O: Observer> Context<'_, O> {
     }
 
     fn await_vm(&mut self, is_late: bool) -> Step {
-        let pulse = self.observer.pulse(&self.state.witness).unwrap_or_default();
-        if pulse.recovery_ms.is_some() {
-            self.state.attempt.answer_ms = pulse.recovery_ms;
+        if let Some(Pulse::Recovered { gap_ms, failed_ms_ago }) = self.observer.pulse(&self.state.witness) {
+            self.state.attempt.answer_ms = Some(gap_ms);
+            self.state.attempt.failed_at_ms = self.observer.now_ms().checked_sub(failed_ms_ago);
         } else if is_late {
             self.note_fault(Cause::NotRecovered, String::new());
         } else if !self.is_cancelled {
-            let since_ms = (pulse.silent_ms >= SILENCE_MS)
-                .then(|| self.observer.now_ms().saturating_sub(pulse.silent_ms));
-            self.state.attempt.failed_at_ms = self.state.attempt.failed_at_ms.or(since_ms);
             return Step::Wait;
         }
         // Otherwise the VM would migrate back to the host while that starts.

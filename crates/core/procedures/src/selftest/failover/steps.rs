@@ -263,8 +263,8 @@ impl<O: Observer> Context<'_, O> {
 
     fn listen(&mut self) -> Result<Step, O::Error> {
         match self.observer.pulse(&self.state.witness) {
-            Some(pulse) if pulse.has_answered => self.prepare(Act::Reset),
-            _ => Ok(self.wait_for_vm("the test VM does not answer another host")),
+            Some(_) => self.prepare(Act::Reset),
+            None => Ok(self.wait_for_vm("the test VM does not answer another host")),
         }
     }
 }

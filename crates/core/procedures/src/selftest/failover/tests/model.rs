@@ -306,7 +306,9 @@ impl Observer for Model {
     }
 
     fn pulse(&mut self, _: &str) -> Option<Pulse> {
-        let silent_ms = self.vm_lost_ms.map_or(0, |since_ms| self.now_ms - since_ms);
-        self.watches.then_some(Pulse { has_answered: true, silent_ms, recovery_ms: self.recovery_ms })
+        self.watches.then_some(match self.vm_lost_ms.zip(self.recovery_ms) {
+            Some((since_ms, gap_ms)) => Pulse::Recovered { gap_ms, failed_ms_ago: self.now_ms - since_ms },
+            None => Pulse::Answered,
+        })
     }
 }
