@@ -97,8 +97,7 @@ pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
 pub use move_preview::{MoveEffects, MoveMethod, MovePreview, StrandedResources};
 pub use moves::{Move, MoveOptions, clear_moves};
 pub use pitfalls::{
-    DuplicateVm, HOST_DANGERS, dangers_of, duplicate_vms, harmful_settings, pitfalls,
-    watchdogs_in_maintenance,
+    DuplicateVm, HOST_DANGERS, dangers_of, duplicate_vms, pitfalls, watchdogs_in_maintenance,
 };
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};

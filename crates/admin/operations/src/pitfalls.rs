@@ -15,9 +15,9 @@ pub fn dangers_of(host: &HostReport) -> impl Iterator<Item = &str> {
     host.attributes.get(HOST_DANGERS).into_iter().flat_map(|text| text.lines())
 }
 
-/// Returns the [`pitfalls`] that are never right with VMs. A change that adds one needs force.
+/// Returns the risky settings in a configuration, each with its fix.
 #[must_use]
-pub fn harmful_settings(cib: &Cib) -> Vec<(String, &'static str)> {
+pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
     let (mut all, vms) = (Vec::new(), virtual_machines(cib));
     let is_libvirtd =
         |kind: &str| ["libvirtd", "libvirt-bin", "virtqemud"].contains(&kind.trim_end_matches(".service"));
@@ -30,17 +30,6 @@ pub fn harmful_settings(cib: &Cib) -> Vec<(String, &'static str)> {
             all.push((what, "Leave it to systemd: the VMs' agent restarts it"));
         }
     }
-    if cib.property_boolean("shutdown-lock") && !vms.is_empty() {
-        let what = "with shutdown-lock, the VMs of a host that reboots are shut down instead of migrated, and still start elsewhere";
-        all.push((what.to_owned(), "Remove that property"));
-    }
-    all
-}
-
-/// Returns the risky settings in a configuration, each with its fix.
-#[must_use]
-pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
-    let (mut all, vms) = (harmful_settings(cib), virtual_machines(cib));
     let of_libvirt = |vm: &&VirtualMachine| {
         let parameter = |name| cib.resource(&vm.id)?.instance_attribute(name);
         parameter("uri").or_else(|| parameter("hypervisor")).is_some_and(|uri| uri.starts_with("xen"))
@@ -52,6 +41,10 @@ pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
             one.id, other.id
         );
         all.push((what, "Use one of the two tools for all Xen guests"));
+    }
+    if cib.property_boolean("shutdown-lock") && !vms.is_empty() {
+        let what = "with shutdown-lock, the VMs of a host that reboots are shut down instead of migrated, and still start elsewhere";
+        all.push((what.to_owned(), "Remove that property"));
     }
     all
 }

@@ -33,7 +33,6 @@ impl Findings {
     pub(crate) fn with_force_hint(before: &Cib, after: &Cib, force_hint: &str) -> Self {
         let mut found = Self::of_verification(before, after);
         found.errors.extend(vms::new_duplicates(before, after));
-        found.errors.extend(vms::new_harmful_settings(before, after));
         found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, force_hint, &mut found);
         // New findings about names, values and references are only warnings.

@@ -1,7 +1,7 @@
 //! Finds changes that the cluster would accept, but that harm VMs.
 
 use hafen_cib::{Cib, Element};
-use hafen_operations::{duplicate_vms, harmful_settings, pitfalls};
+use hafen_operations::{duplicate_vms, pitfalls};
 use hafen_vm_config::{DEFINITION, virtual_machine, virtual_machines};
 
 /// Returns the duplicate VMs that a change adds.
@@ -11,18 +11,9 @@ pub(crate) fn new_duplicates(before: &Cib, after: &Cib) -> Vec<String> {
     new.map(|one| format!("{}. To change its agent, use `hafen vm adopt`", one.what)).collect()
 }
 
-/// Returns the harmful settings that a change adds.
-pub(crate) fn new_harmful_settings(before: &Cib, after: &Cib) -> Vec<String> {
-    let known = harmful_settings(before);
-    let new = harmful_settings(after).into_iter().filter(|one| !known.contains(one));
-    new.map(|(what, fix)| format!("{what}. {fix}")).collect()
-}
-
 /// Returns the faults in a configuration's VMs, colocations and utilization values.
 fn faults(cib: &Cib) -> Vec<String> {
-    let errors = harmful_settings(cib);
-    let others = pitfalls(cib).into_iter().filter(|one| !errors.contains(one));
-    let mut all: Vec<String> = others.map(|(what, fix)| format!("{what}. {fix}")).collect();
+    let mut all = pitfalls(cib).into_iter().map(|(what, fix)| format!("{what}. {fix}")).collect::<Vec<_>>();
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
         let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
         if holders.any(|one| matches!(one.name(), "clone" | "master")) {
@@ -104,28 +95,6 @@ mod tests {
     }
 
     #[test]
-    fn libvirtd_as_a_resource_and_shutdown_lock_are_errors_only_when_they_are_new() {
-        let cib = |text: &str| {
-            let mut cib = Cib::new();
-            let text = format!("primitive vm ocf:hafen:libvirt params name=vm meta definition=x\n{text}");
-            let statements = hafen_crm_language::parse(&text).expect("a text");
-            hafen_crm_language::apply(&mut cib, &statements, hafen_crm_language::Mode::Update)
-                .expect("it fits");
-            cib
-        };
-        for (text, expected) in [
-            ("primitive daemon systemd:libvirtd", "Leave it to systemd"),
-            ("property shutdown-lock=true", "shut down instead of migrated"),
-        ] {
-            let (before, after) = (cib(""), cib(text));
-            assert!(new_harmful_settings(&before, &after).concat().contains(expected), "{text}");
-            assert!(harm(&before, &after).is_empty(), "{text} is not also a warning");
-            assert!(new_harmful_settings(&after, &after).is_empty(), "{text}");
-            assert_eq!(pitfalls(&after).len(), 1, "the check still reports {text}");
-        }
-    }
-
-    #[test]
     fn what_would_run_a_machine_twice_or_never_again_is_named() {
         let vm = "primitive vm ocf:hafen:libvirt params name=vm meta definition=x";
         assert_eq!([harm_of(vm), harm_of("")], ["", ""]);
@@ -138,6 +107,8 @@ mod tests {
             ),
             (vm.replace(" meta definition=x", ""), "cannot start again"),
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
+            (format!("{vm}\nprimitive daemon systemd:libvirtd"), "Leave it to systemd"),
+            (format!("{vm}\nproperty shutdown-lock=true"), "shut down instead of migrated"),
             (
                 "primitive a ocf:hafen:xen\nprimitive b ocf:hafen:libvirt params uri=xen:///system"
                     .to_owned(),
