@@ -4055,6 +4055,11 @@ export interface components {
             is_seen: boolean;
             /** @description `detection`, `fencing`, `start` or `other`. */
             phase: string;
+            /**
+             * Format: int64
+             * @description When `hafen selftest` measured it, in milliseconds since the Unix epoch.
+             */
+            tested_at_ms?: number | null;
             what: string;
         };
         /** @description One primitive. */
@@ -4275,6 +4280,8 @@ export interface components {
             host: string;
             /** @description The resource that recovers last. `null` if none restarts on another host. */
             last?: string | null;
+            /** @description What `hafen selftest` has measured on this host, in sentences with dates. The last one names the limits of the test. */
+            measured?: string[];
             parts: components["schemas"]["PartOfRecovery"][];
             /** @description The step of `advice`, as data: `do` names it, and the other fields are its arguments. */
             remedy?: Record<string, never> | null;
