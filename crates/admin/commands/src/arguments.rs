@@ -296,8 +296,10 @@ pub(crate) enum Command {
     ///
     /// The VM starts on each host and from each pool, migrates around, answers over each bridge and VLAN, and gets a snapshot and a
     /// backup. Each fence device is asked about its hosts. The VM is removed afterwards, also after a cancel.
-    #[command(after_help = "Examples:\n  hafen selftest\n  hafen selftest --disruptive --report report.md\n  \
-        hafen selftest --last\n\nExit status 1: a check has failed.")]
+    #[command(
+        after_help = "Examples:\n  hafen selftest\n  hafen selftest --disruptive --report report.md\n  \
+        hafen selftest --last\n\nExit status 1: a check has failed."
+    )]
     Selftest(SelftestArguments),
     /// Estimate the recovery time after a host failure, and show the slowest steps
     #[command(after_help = "Examples:\n  hafen budget\n  hafen budget host2 --json")]
