@@ -436,6 +436,11 @@ fn full_a_pause_is_shown_and_stops_fit_a_battery() {
 }
 
 #[test]
+fn full_a_shutdown_on_battery_stops_vms_in_maintenance() {
+    hosts::a_shutdown_on_battery_stops_vms_in_maintenance();
+}
+
+#[test]
 fn full_a_stop_ends_with_the_boot_of_all_hosts() {
     hosts::a_stop_ends_with_the_boot_of_all_hosts();
 }

@@ -30,6 +30,20 @@ pub(crate) fn a_pause_is_shown_and_stops_fit_a_battery() -> Option<()> {
     Some(())
 }
 
+pub(crate) fn a_shutdown_on_battery_stops_vms_in_maintenance() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let [first, second] = fixture.tiny("vm1", "--disk 1M");
+    fixture.run(first, "hafen crm configure property maintenance-mode=true && hafen crm_resource --wait");
+    // The VM ignores the power button, so it is powered off.
+    fixture.expect_output(
+        second,
+        "timeout 100 hafen shutdown --all --yes --keep-on --within 10s",
+        "Unmanaged VMs go first",
+    );
+    fixture.hosts().for_each(|host| assert!(fixture.processes(host, &["guest=vm1,"]).is_empty()));
+    Some(())
+}
+
 pub(crate) fn a_stop_ends_with_the_boot_of_all_hosts() -> Option<()> {
     let fixture = Fixture::cluster(2)?;
     fixture.tiny("vm1", "--disk 1M");
