@@ -5,6 +5,7 @@
 //! resume it. None does while the guest would write a file that the stored definition does not name.
 
 use std::fs::File;
+use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ use hafen_hypervisor::libvirt::freeze::{Quiesced, while_frozen};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
 use hafen_hypervisor::libvirt::wire::CallError;
-use hafen_hypervisor::libvirt::{QEMU_URI, apparmor};
+use hafen_hypervisor::libvirt::{QEMU_URI, apparmor, qemu};
 use hafen_hypervisor::{backup, device_lock};
 use hafen_operations::Cluster;
 use hafen_operations::hypervisor::{AdvanceLayers, LayerProgress};
@@ -167,6 +168,7 @@ impl Live<'_> {
         let pending = Vec::from_iter(merges.iter().filter(|merge| writes(&running, &merge.lower.path)));
         let mut quiesced = Quiesced::NoAgent;
         if !pending.is_empty() {
+            self.must_not_hold_overlays(&pending)?;
             let refused = match self.prepare(pending.iter().map(|merge| &merge.upper.path)) {
                 None => self.add_overlays(&running, &pending, &mut quiesced)?,
                 failure => failure,
@@ -191,6 +193,20 @@ impl Live<'_> {
             Quiesced::Frozen | Quiesced::NoAgent => None,
         };
         Ok(LayerProgress::Done { warning })
+    }
+
+    /// A libvirtd that dies in a snapshot forgets the overlays, although the guest may already write them. So they must stay in the
+    /// stored definition, whose chain has all writes in either case.
+    fn must_not_hold_overlays(&self, pending: &[&Merge]) -> Result<(), String> {
+        let resource = &self.call.resource;
+        let identity = DomainIdentity::noted(resource).ok_or("the VM has stopped")?;
+        match pending.iter().find(|merge| qemu::has_open(&identity, Path::new(&merge.upper.path))) {
+            Some(merge) => Err(format!(
+                "QEMU has opened {}, but libvirt has not recorded that. If this lasts, run `hafen crm resource stop {resource}`, and start it again",
+                merge.upper.path
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Returns libvirt's refusal.

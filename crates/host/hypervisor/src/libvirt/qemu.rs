@@ -25,6 +25,8 @@ const LOG_WAIT: Duration = Duration::from_secs(2);
 const STATUS_HEAD_BYTES: u64 = 1024;
 /// How long QEMU gets to flush its disks before it is killed.
 const TERM_LIMIT: Duration = Duration::from_secs(3);
+/// How long a libvirtd that takes a snapshot counts as busy, and not as hung. The guest may be frozen meanwhile.
+const SNAPSHOT_LIMIT: Duration = Duration::from_secs(120);
 
 /// libvirtd's status file of a domain that it has started.
 struct Status(Document);
@@ -47,6 +49,12 @@ impl Status {
             && self.mark().is_none_or(|mark| !mark.has_arrived || mark.was_suspended || mark.is_foreign);
         let is_pivoting = self.metadata(PIVOT_NAMESPACE).is_some();
         is_suspended.then_some(if is_pivoting { PauseReason::DiskSwitch } else { PauseReason::User })
+    }
+
+    /// `age` is the time since the file was written, which libvirtd does when a job begins.
+    fn is_in_snapshot(&self, age: Duration) -> bool {
+        age < SNAPSHOT_LIMIT
+            && self.0.root().child("job").and_then(|job| job.attribute("async")) == Some("snapshot")
     }
 
     fn mark(&self) -> Option<MigrationMark> {
@@ -214,11 +222,33 @@ pub fn has_ending_process() -> bool {
     })
 }
 
-fn records() -> impl Iterator<Item = Status> {
+fn record_paths() -> impl Iterator<Item = PathBuf> {
     let paths = fs::read_dir(STATUS_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
-    paths
-        .filter(|path| path.extension().is_some_and(|end| end == "xml"))
-        .filter_map(|path| Status::read(&path))
+    paths.filter(|path| path.extension().is_some_and(|end| end == "xml"))
+}
+
+fn records() -> impl Iterator<Item = Status> {
+    record_paths().filter_map(|path| Status::read(&path))
+}
+
+/// Whether libvirtd has lately begun a snapshot. If it is killed then, it forgets the overlays that it has given to QEMU.
+pub fn has_snapshot_job() -> bool {
+    record_paths().any(|path| {
+        let written = path.metadata().and_then(|file| file.modified()).ok();
+        let age = written.and_then(|time| time.elapsed().ok()).unwrap_or(Duration::MAX);
+        Status::read(&path).is_some_and(|status| status.is_in_snapshot(age))
+    })
+}
+
+/// Whether a domain's QEMU has a file or a device open, whatever libvirtd knows of that.
+pub fn has_open(identity: &DomainIdentity, path: &Path) -> bool {
+    pid(identity).is_some_and(|pid| process_has_open(pid, path))
+}
+
+fn process_has_open(pid: u32, path: &Path) -> bool {
+    let Ok(real) = path.canonicalize() else { return false };
+    let mut links = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    links.any(|link| link.path().read_link().is_ok_and(|to| to == real))
 }
 
 /// Whether libvirtd has started domains that it has not seen end.
@@ -295,6 +325,27 @@ mod tests {
             first_error(&format!("{begun}{error}\n0000: shutting down\n")),
             Some(error.replace('\n', " "))
         );
+    }
+
+    #[test]
+    fn a_snapshot_counts_only_for_a_limited_time() {
+        let counts = |job: &str, age: Duration| {
+            let xml = format!("<domstatus><job type='none' async='{job}'/></domstatus>");
+            Status(Document::parse(&xml).expect("XML")).is_in_snapshot(age)
+        };
+        assert!(counts("snapshot", Duration::ZERO));
+        assert!(!counts("snapshot", SNAPSHOT_LIMIT) && !counts("none", Duration::ZERO));
+    }
+
+    #[test]
+    fn an_open_file_is_found_through_a_link() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [path, link] = ["overlay", "link"].map(|name| folder.path().join(name));
+        let file = File::create(&path).expect("created");
+        std::os::unix::fs::symlink(&path, &link).expect("linked");
+        assert!(process_has_open(std::process::id(), &link));
+        drop(file);
+        assert!(!process_has_open(std::process::id(), &link));
     }
 
     #[test]

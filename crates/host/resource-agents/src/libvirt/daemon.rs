@@ -56,6 +56,9 @@ pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     if hangs && (migrations.try_lock().is_err() || qemu::has_migration()) {
         return Err(io::Error::other("it is not restarted during a migration"));
     }
+    if hangs && qemu::has_snapshot_job() {
+        return Err(io::Error::other("it is not restarted in the first 2 minutes of a snapshot"));
+    }
     if hangs && qemu::has_ending_process() {
         return Err(io::Error::other("it waits for a QEMU process to end"));
     }

@@ -27,7 +27,7 @@ use super::daemon;
 use super::nvram::Nvram;
 use super::parameters::Parameters;
 use super::preparation::{Departure, after_leaving, before_migration};
-use super::settle::{cancel_chain_job, settle_disks};
+use super::settle::{cancel_chain_job, must_know_overlays, settle_disks};
 use super::transfer::{self, TransferEnd};
 use super::vm::{VmContext, VmStatus};
 use crate::cluster;
@@ -124,6 +124,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
         cluster::refuse_other_vendor(target)?;
     }
     if let Some(running) = &running {
+        must_know_overlays(vm, running)?;
         cancel_chain_job(vm, client, domain, &running.disks);
     }
     if parameters.driver == LibvirtDriver::Qemu && cluster::is_draining() {

@@ -1,10 +1,13 @@
 //! Prepares a domain's disks for a stop or a migration.
 
+use std::path::Path;
 use std::time::Duration;
 
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::disks::recorded_domain;
-use hafen_vm_definition::Disk;
+use hafen_hypervisor::libvirt::qemu;
+use hafen_hypervisor::outcome::AgentError;
+use hafen_vm_definition::{ChainJobKind, Disk, VmDefinition};
 
 use super::vm::VmContext;
 
@@ -20,6 +23,24 @@ pub(super) fn cancel_chain_job(vm: &VmContext, client: &mut Client, domain: &Dom
             let _ = client.until(vm.soon()).abort_block_job(domain, &disk.target);
         }
         settle_disks(vm);
+    }
+}
+
+/// Refuses a migration while QEMU has an overlay that libvirt has forgotten. The target would open the layer below it.
+pub(super) fn must_know_overlays(vm: &VmContext, running: &VmDefinition) -> Result<(), AgentError> {
+    let is_in_snapshot = |stored: &VmDefinition| {
+        stored.chain.job.as_ref().is_some_and(|job| matches!(job.kind, ChainJobKind::Create { .. }))
+    };
+    let Some(stored) = crate::chain::stored(&vm.parameters.resource).filter(is_in_snapshot) else {
+        return Ok(());
+    };
+    let mut unknown = stored.disks.iter().filter(|disk| disk.is_exclusive() && !running.uses(&disk.source));
+    match unknown.find(|disk| qemu::has_open(&vm.identity, Path::new(&disk.source))) {
+        Some(disk) => Err(AgentError::generic(format!(
+            "QEMU has opened {}, but libvirt has not recorded that. Stop the VM, and start it again",
+            disk.source
+        ))),
+        None => Ok(()),
     }
 }
 

@@ -3,6 +3,7 @@
 //! A first run of a task finds its points, and checks the stored chain at each. Then the task runs again for each point and fault.
 //! `HAFEN_CUTS` is a regular expression that chooses among those runs by their names, such as `Move: Power at after job end 1`.
 
+mod forgotten;
 mod paused;
 mod relay;
 mod series;
