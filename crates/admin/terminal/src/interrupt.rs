@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Once, mpsc};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -29,6 +29,8 @@ static ACTIVITY: AtomicU8 = AtomicU8::new(Activity::Anything as u8);
 static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 /// Exit status of a program that SIGINT ended.
 pub const EXIT: u8 = 130;
+/// How long an interrupted command gets to report what it has left behind, before a further signal ends it.
+const REPORT_LIMIT: Duration = Duration::from_secs(2);
 
 /// Starts handling Ctrl-C, `SIGTERM` and `SIGHUP`. Further calls do nothing.
 pub fn listen() {
@@ -62,15 +64,28 @@ pub fn listen() {
 
 /// Handles `SIGTERM` or `SIGHUP`. Exits at once, except during a wait, which may have changes to roll back first.
 fn ended(kind: SignalKind) {
-    INTERRUPTED.store(true, Ordering::SeqCst);
-    if ACTIVITY.load(Ordering::SeqCst) != Activity::Waiting as u8 {
+    let (activity, _) = receive();
+    if activity != Activity::Waiting as u8 {
         std::process::exit(128 + kind.as_raw_value());
     }
 }
 
+/// Records a signal. Returns the current activity, and whether a signal has arrived before.
+fn receive() -> (u8, bool) {
+    let received = Instant::now();
+    loop {
+        let activity = ACTIVITY.load(Ordering::SeqCst);
+        // An earlier signal has ended an activity, so the program is about to print its own message.
+        let is_reporting = activity == Activity::Anything as u8 && INTERRUPTED.load(Ordering::SeqCst);
+        if !is_reporting || received.elapsed() >= REPORT_LIMIT {
+            return (activity, INTERRUPTED.swap(true, Ordering::SeqCst));
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+}
+
 fn interrupted() {
-    let activity = ACTIVITY.load(Ordering::SeqCst);
-    let again = INTERRUPTED.swap(true, Ordering::SeqCst);
+    let (activity, again) = receive();
     if activity == Activity::Following as u8 {
         if again {
             eprintln!();

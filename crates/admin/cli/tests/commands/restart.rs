@@ -187,7 +187,8 @@ fn a_failed_rollback_names_the_command_that_completes_it() {
     let stderr = std::thread::spawn(move || std::io::read_to_string(errors).expect("text"));
     while child.try_wait().expect("a child").is_none() {
         kill_process(Pid::from_child(&child), Signal::INT).expect("it is there");
-        std::thread::sleep(std::time::Duration::from_millis(100));
+        // So often that a signal also arrives between the end of the wait and the message.
+        std::thread::sleep(std::time::Duration::from_micros(100));
     }
     let stderr = stderr.join().expect("no panic");
     let hint = "To fix this, run `hafen crm_resource --resource r --meta --delete-parameter target-role`";
