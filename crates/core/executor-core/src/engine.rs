@@ -88,6 +88,8 @@ struct Recurring {
     call_id: u64,
     /// The time of the next run. `u64::MAX` while the operation is running, unless another run was requested.
     due_ms: u64,
+    /// Whether the last run timed out and was not reported.
+    is_repeating: bool,
 }
 
 #[derive(Debug, Default)]
@@ -418,7 +420,7 @@ impl Engine {
         if operation.interval_ms == 0 {
             resource.queue.push_back(Queued { call_id, not_before_ms, accepted_ms });
         } else {
-            let recurring = Recurring { call_id, due_ms: not_before_ms };
+            let recurring = Recurring { call_id, due_ms: not_before_ms, is_repeating: false };
             resource.recurring.insert((operation.task.clone(), operation.interval_ms), recurring);
         }
     }

@@ -140,6 +140,11 @@ impl AgentName {
     pub fn is_remote_call(&self) -> bool {
         self.kind == REMOTE_CALL && self.provider.as_deref() == Some("hafen")
     }
+
+    /// Whether this is one of Hafen's agents for a resource on this host. Their monitors limit their own waits.
+    pub(crate) fn is_own_and_local(&self) -> bool {
+        self.provider.as_deref() == Some("hafen") && !self.is_remote_call()
+    }
 }
 
 impl fmt::Display for AgentName {

@@ -20,6 +20,15 @@ fn is_change(last: &End, end: &End) -> bool {
     has_new_reason || (last.rc, last.op_status) != (end.rc, end.op_status)
 }
 
+/// Whether a recurring operation runs again before its result counts. Hafen's monitors answer before their timeout, unless the
+/// host is too busy to run them, so one timeout is no reason to stop a VM or to fence the host. The first run is not repeated,
+/// because a transition waits for it.
+fn needs_second_run(operation: &Operation, last: Option<&End>, end: &End) -> bool {
+    end.op_status == OpStatus::Timeout
+        && operation.agent.is_own_and_local()
+        && last.is_some_and(|last| last.op_status != OpStatus::Timeout)
+}
+
 impl Engine {
     pub(super) fn ended(&mut self, now: Now, number: u64, end: End) {
         let Some(run) = self.runs.remove(&number) else { return };
@@ -91,12 +100,15 @@ impl Engine {
         end: End,
     ) {
         let last = self.state.history.get(&operation.key()).and_then(|history| history.last.as_ref());
-        let last = last.filter(|last| last.call_id == call_id);
-        let changed = last.is_none_or(|last| is_change(&last.end, &end));
+        let last = last.filter(|last| last.call_id == call_id).map(|last| &last.end);
+        let mut changed = last.is_none_or(|last| is_change(last, &end));
         let key = (operation.task.clone(), operation.interval_ms);
         let resource = self.resources.get_mut(&operation.resource);
         if let Some(recurring) = resource.and_then(|resource| resource.recurring.get_mut(&key)) {
-            recurring.due_ms = recurring.due_ms.min(now.monotonic_ms.saturating_add(operation.interval_ms));
+            recurring.is_repeating = !recurring.is_repeating && needs_second_run(&operation, last, &end);
+            changed &= !recurring.is_repeating;
+            let pause_ms = if recurring.is_repeating { 0 } else { operation.interval_ms };
+            recurring.due_ms = recurring.due_ms.min(now.monotonic_ms.saturating_add(pause_ms));
         }
         if changed {
             let seconds = now.wall_seconds;

@@ -2,6 +2,7 @@
 
 mod degraded;
 mod monitor_now;
+mod timeouts;
 
 use super::*;
 use crate::AgentName;
