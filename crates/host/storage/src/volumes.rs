@@ -149,15 +149,10 @@ pub fn release_one(resource: &str, volume: &str) -> Result<(), HostError> {
 
 /// Returns the name and PID of each process that has a device open.
 fn users(device: &Path) -> Vec<String> {
-    let (Ok(device), Ok(processes)) = (device.canonicalize(), hafen_sys::process_ids()) else {
-        return Vec::new();
-    };
-    let has_it = |pid: &u32| {
-        entries(format!("/proc/{pid}/fd")).iter().any(|link| link.read_link().is_ok_and(|to| to == device))
-    };
-    processes
+    hafen_sys::process_ids()
+        .unwrap_or_default()
         .into_iter()
-        .filter(has_it)
+        .filter(|pid| hafen_sys::process_has_open(*pid, device))
         .map(|pid| format!("{} (process {pid})", text(format!("/proc/{pid}/comm"))))
         .collect()
 }

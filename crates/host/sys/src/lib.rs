@@ -41,7 +41,8 @@ pub use pidfd::{AsyncPidFd, PidFd};
 pub use priority::raise_thread_priority;
 pub use process::{
     ProcessIdentity, ProcessState, ProcessStatus, become_subreaper, boot_id, children_of, group_exists,
-    group_members, is_running, kill_group, kill_process, process_ids, process_status, reap_child,
+    group_members, is_running, kill_group, kill_process, process_has_open, process_ids, process_status,
+    reap_child,
 };
 pub use run::{Capture, Captured, Finished, Runner, memory_file};
 pub use rustix::process::Signal;

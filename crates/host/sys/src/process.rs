@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::path::Path;
 
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions};
@@ -108,6 +109,13 @@ pub fn process_ids() -> io::Result<Vec<u32>> {
     Ok(found)
 }
 
+/// Whether a process has a file or a device open. The path may be a symbolic link.
+pub fn process_has_open(pid: u32, path: &Path) -> bool {
+    let Ok(real) = path.canonicalize() else { return false };
+    let mut links = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    links.any(|link| link.path().read_link().is_ok_and(|to| to == real))
+}
+
 fn matching(wanted: impl Fn(&ProcessStatus) -> bool) -> io::Result<Vec<ProcessStatus>> {
     let statuses = process_ids()?.into_iter().filter_map(|pid| process_status(pid).ok());
     Ok(statuses.filter(|status| wanted(status)).collect())
@@ -180,6 +188,17 @@ pub fn boot_id() -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_open_file_is_found_through_a_link() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [path, link] = ["overlay", "link"].map(|name| folder.path().join(name));
+        let file = fs::File::create(&path).expect("created");
+        std::os::unix::fs::symlink(&path, &link).expect("linked");
+        assert!(process_has_open(std::process::id(), &link));
+        drop(file);
+        assert!(!process_has_open(std::process::id(), &link));
+    }
 
     #[test]
     fn the_name_of_a_process_may_hold_brackets_and_blanks() {

@@ -242,13 +242,7 @@ pub fn has_snapshot_job() -> bool {
 
 /// Whether a domain's QEMU has a file or a device open, whatever libvirtd knows of that.
 pub fn has_open(identity: &DomainIdentity, path: &Path) -> bool {
-    pid(identity).is_some_and(|pid| process_has_open(pid, path))
-}
-
-fn process_has_open(pid: u32, path: &Path) -> bool {
-    let Ok(real) = path.canonicalize() else { return false };
-    let mut links = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    links.any(|link| link.path().read_link().is_ok_and(|to| to == real))
+    pid(identity).is_some_and(|pid| hafen_sys::process_has_open(pid, path))
 }
 
 /// Whether libvirtd has started domains that it has not seen end.
@@ -335,17 +329,6 @@ mod tests {
         };
         assert!(counts("snapshot", Duration::ZERO));
         assert!(!counts("snapshot", SNAPSHOT_LIMIT) && !counts("none", Duration::ZERO));
-    }
-
-    #[test]
-    fn an_open_file_is_found_through_a_link() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let [path, link] = ["overlay", "link"].map(|name| folder.path().join(name));
-        let file = File::create(&path).expect("created");
-        std::os::unix::fs::symlink(&path, &link).expect("linked");
-        assert!(process_has_open(std::process::id(), &link));
-        drop(file);
-        assert!(!process_has_open(std::process::id(), &link));
     }
 
     #[test]
