@@ -29,6 +29,11 @@ fn full_an_overlay_that_libvirt_has_forgotten_keeps_its_writes() {
     });
     writer.check();
 
+    writer.hafen(&format!("crm_resource --move --resource vm1 --node {}", run.other));
+    until("the migration is refused", || writer.hafen("events").contains("Stop the VM, and start it again"));
+    writer.check();
+    assert_eq!(writer.host(), run.host);
+
     writer.hafen("crm resource stop vm1");
     writer.await_end(run.other, run.task);
     writer.hafen("vm start vm1");
