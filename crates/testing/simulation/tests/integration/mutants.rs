@@ -95,7 +95,7 @@ fn fencing_after_a_boot_is_caught_by_no_ping_pong() {
 
 #[test]
 fn acknowledging_alone_is_caught_by_acknowledged_changes_survive() {
-    is_caught(Mutant::Node(Mistake::AcknowledgeAlone), &[Invariant::AcknowledgedChangesSurvive], 35);
+    is_caught(Mutant::Node(Mistake::AcknowledgeAlone), &[Invariant::AcknowledgedChangesSurvive], 213);
 }
 
 #[test]
