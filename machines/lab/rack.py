@@ -44,6 +44,8 @@ class Rack:
                 self.machine(host).monitor("set_link", {"name": card, "up": state == "in"})
             case ["lun", host, "map" | "unmap" as action]:
                 san.map_own_lun(self.machine(host).name, is_mapped=action == "map")
+            case ["lun", "1" | "2" | "3" as lun, "grows"]:
+                san.grow(int(lun))
             case ["gateway", "up" | "down" as state]:
                 run("ip", "address", "add" if state == "up" else "del", f"{NETWORKS['lan']}.1/24", "dev", "lan")
             case ["journal"]:

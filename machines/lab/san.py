@@ -42,6 +42,13 @@ def map_own_lun(host: str, *, is_mapped: bool) -> None:
     administer(f"{unit} --op update --params scsi_id=abcdef02,scsi_sn=abcdef02")
 
 
+def grow(lun: int) -> None:
+    """Doubles a LUN. tgt reads the size only when it opens the file, for which the LUN is briefly offline."""
+    run("truncate", f"--size={2 * SIZES[lun]}M", STATE / f"lun{lun}.disk")
+    for parameter in ("online=0", f"path=lun{lun}.disk"):
+        administer(f"--mode logicalunit --op update --tid 1 --lun {lun} --params {parameter}")
+
+
 def start() -> None:
     os.environ["TGT_IPC_SOCKET"] = str(STATE / "tgt")
     portals = ",".join(f"portal={NETWORKS[network]}.1:3260" for network in ("san-a", "san-b"))

@@ -109,4 +109,6 @@ fn add_setup(methods: &mut Methods) {
     add(methods, requests::release);
     add(methods, requests::unlock);
     add(methods, requests::change_replica);
+    add(methods, hafen_storage::drbd::replica_size);
+    add(methods, hafen_storage::growth::rescan);
 }

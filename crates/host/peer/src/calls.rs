@@ -23,6 +23,8 @@ const LIBVIRT_TIMEOUT: Duration = Duration::from_secs(60);
 const SITE_TIMEOUT: Duration = Duration::from_secs(110);
 /// Timeout for a host's work in one stage. A login to a portal takes up to two minutes to fail.
 const SITE_WORK_TIMEOUT: Duration = Duration::from_secs(900);
+/// Timeout for the size of a copy. Short, because the start of a pool waits for it.
+const REPLICA_SIZE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for the state of Corosync's links.
 const LINKS_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of a step for the quorum device, which may start or stop a service.
@@ -117,6 +119,10 @@ hafen_rpc::calls! {
     "volume.unlock" => UnlockVolumes { resource: String, disks: Vec<String> } -> (), timeout = SITE_TIMEOUT;
     /// Performs an action on the host's copy of a DRBD resource.
     "volume.replica" => ChangeReplica { name: String, action: DrbdAction } -> (), timeout = SITE_TIMEOUT;
+    /// Returns the size in bytes of the LVM volume below the host's copy of a pool's volume.
+    "volume.replica-size" => GetReplicaSize { name: String } -> u64, timeout = REPLICA_SIZE_TIMEOUT;
+    /// Makes the host use the present size of a LUN, and returns it in bytes.
+    "lun.rescan" => RescanLun { lun: String } -> u64, timeout = SITE_TIMEOUT;
 }
 
 /// The reply to [`Hello`].

@@ -6,6 +6,7 @@
 
 mod outdated;
 pub mod pool;
+mod replacement;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ use hafen_system::{Host, HostError, disk, services};
 use crate::requests::{change_replica, send_within};
 
 pub use outdated::fence_peer;
+pub use replacement::replica_size;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// Interval over which the resync rate is measured.

@@ -3,6 +3,7 @@
 
 pub mod disks;
 pub mod drbd;
+pub mod growth;
 pub mod inventory;
 pub mod lease_disk;
 pub mod requests;

@@ -57,7 +57,7 @@ pub(crate) fn send_within<C: Call>(
         .ok_or_else(|| HostError::input(format!("{name} is not in the cluster"), ""))?;
     match host.connect(&host.credentials()?, &node)?.ask(&call, timeout) {
         Err(error) if error.code() == Code::UnknownRequest => {
-            Err(HostError::state(format!("{name} runs a release of Hafen without site files"), "Upgrade it"))
+            Err(HostError::state(format!("{name} runs a release of Hafen that cannot do this"), "Upgrade it"))
         }
         reply => reply,
     }

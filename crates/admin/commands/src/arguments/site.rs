@@ -87,6 +87,12 @@ pub(crate) enum StorageCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Let an lvm pool use the new space, after you have enlarged its LUN on the SAN
+    #[command(after_help = "Example:\n  hafen storage grow san")]
+    Grow {
+        /// The pool
+        pool: String,
+    },
     /// Free the volumes of a VM that does not start with "LV locked by other host", and try the start again
     #[command(after_help = "Example:\n  hafen storage unlock web")]
     Unlock {

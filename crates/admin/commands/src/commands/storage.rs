@@ -4,8 +4,8 @@ use std::process::ExitCode;
 
 use hafen_api::{NodeState, ResourceState};
 use hafen_operations::{CleanupScope, Cluster, Failure};
-use hafen_site_config::{Site, Space, pools};
-use hafen_storage::{drbd, space, volumes};
+use hafen_site_config::{PoolKind, Site, Space, pools};
+use hafen_storage::{drbd, growth, space, volumes};
 use hafen_system::HostError;
 use hafen_vm_definition::VmDefinition;
 use serde::Serialize;
@@ -31,6 +31,7 @@ struct Row<'a> {
 pub(super) fn run(command: StorageCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     match command {
         StorageCommand::List { json } => list(json, connection),
+        StorageCommand::Grow { pool } => grow(&pool, connection).map(|()| ExitCode::SUCCESS),
         StorageCommand::Unlock { vm } => unlock(&vm, connection).map(|()| ExitCode::SUCCESS),
         StorageCommand::Resolve { name, keep, assume_yes } => {
             let name = name
@@ -45,6 +46,34 @@ pub(super) fn run(command: StorageCommand, connection: &ConnectionOptions) -> an
             Ok(ExitCode::SUCCESS)
         }
     }
+}
+
+fn grow(name: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {
+    let cib = Cluster::of_daemon(target::connect(connection)?).cib(false)?;
+    let site = Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default();
+    let unknown = || WrongInput(format!("there is no pool '{name}'. `hafen storage list` shows the pools"));
+    let pool = site.pools.get(name).ok_or_else(unknown)?;
+    let PoolKind::Lvm { lun, .. } = &pool.kind else {
+        let kind = pool.word();
+        return Err(
+            WrongInput(format!("{name} is of type {kind}. Only an lvm pool grows by this command")).into()
+        );
+    };
+    let host = this_host()?;
+    let measure = || {
+        let hint = "Run the command on a host that is online";
+        space(pool).map_err(|why| HostError::state(format!("the pool {name} {why} on this host"), hint))
+    };
+    let before = measure()?;
+    growth::grow(&host, lun)?;
+    let after = measure()?;
+    let [old, new, free] = [before.size_mib, after.size_mib, after.free_mib].map(Space::words);
+    if after.size_mib == before.size_mib {
+        outln!("{name} has all of the LUN {lun} already: {new}. Enlarge the LUN on the SAN to get more.");
+    } else {
+        outln!("{name} has grown from {old} to {new}, and has {free} free.");
+    }
+    Ok(())
 }
 
 fn unlock(vm: &str, connection: &ConnectionOptions) -> anyhow::Result<()> {

@@ -14,6 +14,7 @@ use hafen_system::local_daemon::cluster;
 use hafen_system::{Host, HostError, Paths, disk, services};
 use serde::{Deserialize, Serialize};
 
+use super::replacement::Group;
 use super::{POLL_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
 use crate::volumes::{LockMode, POOLS_DIR, extend, is_name, lvm, zero};
 
@@ -85,14 +86,14 @@ impl Pool {
     /// Brings the pool's volumes up as secondaries. A volume that fails only causes a warning.
     pub fn start(&self) -> Result<(), HostError> {
         services::output(Path::new("modprobe"), &["drbd"], super::TIMEOUT)?;
-        lvm(&["vgs", &self.group])?;
+        let (host, group) = (this_host()?, Group::read(&self.group)?);
         for volume in self.resources().iter().filter_map(|name| Volume::of_resource(name)) {
             let name = volume.resource();
             let up = minor(&name)
                 .map(|minor| self.write(&volume, minor, drbd::secret_in(&text(drbd::path(&name)))))
                 .transpose()
-                .and_then(|_| lvm(&["lvchange", "-ay", &self.backing(&volume)]));
-            if let Err(error) = up.and_then(|_| run(&["adjust", &name])) {
+                .and_then(|_| group.prepare(&host, &name));
+            if let Err(error) = up.and_then(|()| run(&["adjust", &name])) {
                 eprintln!("WARNING: {error}");
             }
         }
