@@ -7,6 +7,7 @@
 //! If no ring is stable, one host stops its Corosync so that the others regain quorum. Of two, that is the one with the higher
 //! node ID. Without fencing, it waits until it runs nothing.
 
+use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
 use std::thread;
@@ -41,6 +42,10 @@ const END_TIMEOUT: Duration = Duration::from_secs(20);
 ///
 /// This host must stay out of the ring.
 pub fn check(host: &Host) -> Result<(), HostError> {
+    if is_held_out(&host.paths) {
+        let hint = "It rejoins by itself. `journalctl -u hafen-site` shows the change";
+        return Err(HostError::state("this host is changing its network", hint));
+    }
     let path = host.paths.kept_out();
     // Allow the start on an error. Without a valid configuration no peer can be asked, and Corosync reports the problem itself.
     let Some(reason) = obstacle(host).unwrap_or_default() else {
@@ -51,6 +56,23 @@ pub fn check(host: &Host) -> Result<(), HostError> {
         format!("this host {reason}"),
         "Repair the network between them. Corosync then starts by itself",
     ))
+}
+
+/// Keeps Corosync from starting until the returned file is closed. A host that joined during a change of its network would get
+/// VMs, and then be fenced.
+///
+/// # Errors
+///
+/// The lock cannot be taken.
+pub fn hold_out(paths: &Paths) -> Result<File, HostError> {
+    let path = paths.network_change_lock();
+    let file = hafen_sys::closed_folder(&paths.run_dir()).and_then(|()| hafen_sys::lock_file(&path));
+    file.and_then(|file| file.lock().map(|()| file)).map_err(HostError::system("lock", &path))
+}
+
+fn is_held_out(paths: &Paths) -> bool {
+    let is_locked = |file: File| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
+    File::open(paths.network_change_lock()).is_ok_and(is_locked)
 }
 
 /// Returns the reason why this host stays out of the ring, if it does. The text continues a sentence that begins with the host's

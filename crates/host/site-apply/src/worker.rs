@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_membership::{running, start};
+use hafen_membership::{ring_check, running, start};
 use hafen_peer::calls::GetNetworkPhase;
 use hafen_peer::request::LinkTarget;
 use hafen_peer::request::site::NetworkChangePhase;
@@ -173,7 +173,7 @@ pub fn run(host: &Host) -> Result<(), HostError> {
         NetworkChangePhase::Leaving => change(host, &mut record).err().map(|error| error.to_string()),
     };
     if failure.is_some() && record.phase == NetworkChangePhase::Changing {
-        leave(host, &record)?;
+        let _held_out = leave(host, &record)?;
         if let Err(error) = steps::undo(host, &record.work.undo) {
             eprintln!("the old network is not fully restored: {error}");
         }
@@ -185,8 +185,10 @@ pub fn run(host: &Host) -> Result<(), HostError> {
     noted.and(record.enter(host, NetworkChangePhase::Ended(failure)))
 }
 
-/// Stops the daemon, which drains the host and disarms its watchdog, and then Corosync.
-fn leave(host: &Host, record: &Record) -> Result<(), HostError> {
+/// Stops the daemon, which drains the host and disarms its watchdog, and then Corosync. That cannot start until the returned file
+/// is closed.
+fn leave(host: &Host, record: &Record) -> Result<File, HostError> {
+    let held_out = ring_check::hold_out(&host.paths)?;
     host.services.pause(Service::Hafen, CHANGE_TIMEOUT)?;
     if let Some(name) = lockspaces().first().filter(|_| record.phase == NetworkChangePhase::Leaving) {
         let what =
@@ -194,7 +196,8 @@ fn leave(host: &Host, record: &Record) -> Result<(), HostError> {
         return Err(HostError::state(what, "Stop it, or make it a resource"));
     }
     let services = [record.has_quorum_device.then_some(Service::QuorumDevice), Some(Service::Corosync)];
-    services.into_iter().flatten().try_for_each(|service| host.services.pause(service, TRIAL))
+    services.into_iter().flatten().try_for_each(|service| host.services.pause(service, TRIAL))?;
+    Ok(held_out)
 }
 
 fn come_back(host: &Host, record: &Record) -> Result<(), HostError> {
@@ -252,7 +255,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
         record.work.reachability_checks.iter().copied().filter(|one| answers(*one)).collect();
     let ways: Vec<LinkState> =
         links(host).into_iter().filter(|way| way.connected && main.contains(&way.link)).collect();
-    leave(host, record)?;
+    let held_out = leave(host, record)?;
     record.work.remember(&quick_facts(&host.name)?.links);
     record.enter(host, NetworkChangePhase::Changing)?;
     steps::all(host, &record.work.steps)?;
@@ -281,6 +284,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), HostError> {
         unmet.or_else(peer).or_else(reachability)
     })?;
     reattach(host, record);
+    drop(held_out);
     host.services.start(Service::Corosync)?;
     until(end, || {
         let (now, ring) = (links(host), host.services.ring_members().unwrap_or_default());

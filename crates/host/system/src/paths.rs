@@ -109,6 +109,11 @@ impl Paths {
         self.at("/run/hafen/kept-out")
     }
 
+    /// The file that is locked while this host is out of the cluster to change its network.
+    pub fn network_change_lock(&self) -> PathBuf {
+        self.at("/run/hafen/network-change.lock")
+    }
+
     /// The daemon's socket for clients.
     pub fn daemon_socket(&self) -> PathBuf {
         self.at("/run/hafen/daemon.sock")

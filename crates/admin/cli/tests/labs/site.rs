@@ -98,8 +98,10 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
     );
 
     // The new network fails to come up, so the change is rolled back on the first host that applies it.
-    let failing = r#"sed 's/^ports = .*/&\nifupdown = "up false"/' new.toml | hafen site apply - --yes"#;
+    let failing = r#"sed 's/^ports = .*/&\nifupdown = "up hafen ring-check 2>refusal; false"/; s,>refusal,>/run/refusal,' new.toml | hafen site apply - --yes"#;
     fixture.expect_output("host1", failing, 75, &["host2 has its old network again: ifup --force br0"]);
+    // Meanwhile, Corosync could not have been started by hand.
+    fixture.expect_output("host2", "cat /run/refusal", 0, &["this host is changing its network"]);
     fixture.run(
         "host2",
         &format!("test ! -e {OWN_FILE} && ! grep hafen /etc/network/interfaces && hafen site check"),
