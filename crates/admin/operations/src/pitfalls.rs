@@ -95,7 +95,7 @@ pub fn watchdogs_in_maintenance(cib: &Cib) -> Option<(&'static str, &'static str
     let is_armed = cib.property_timeout_ms("stonith-watchdog-timeout") != 0;
     (is_armed && cib.property_boolean("maintenance-mode")).then_some((
         "the watchdogs stay armed in maintenance mode, and reset a host with running VMs that loses quorum or its daemon",
-        "Before work that can cause that, disarm them with `hafen fence remove watchdog --force`",
+        "Before work that can cause that, run `hafen fence disarm`",
     ))
 }
 

@@ -1,5 +1,6 @@
 //! Sets up and tests the fencing that needs no outside device: the hosts' watchdogs, and the lease on a shared disk.
 
+mod disarm;
 mod disk;
 mod drill;
 mod facts;
@@ -17,6 +18,7 @@ use hafen_client::Waiting;
 
 use crate::{Cluster, Failure, names};
 
+pub use disarm::{Disarmed, disarmed_wait_ms};
 pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };

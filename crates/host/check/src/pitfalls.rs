@@ -2,6 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
+use hafen_operations::self_fencing::disarmed_wait_ms;
 use hafen_operations::{duplicate_vms, watchdogs_in_maintenance};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
@@ -25,6 +26,10 @@ pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
     }
     if let Some((what, fix)) = watchdogs_in_maintenance(cib) {
         lines.warning(Topic::Watchdog, what, fix);
+    }
+    if disarmed_wait_ms(cib).is_some() {
+        let what = "the watchdogs are disarmed, and fence no host";
+        lines.warning(Topic::Watchdog, what, "When the work is done, run `hafen fence arm`");
     }
 }
 
@@ -64,6 +69,13 @@ mod tests {
         cib.set_property("stonith-watchdog-timeout", "34s");
         assert!(levels(&cib).is_empty());
         cib.set_property("maintenance-mode", "true");
+        assert_eq!(levels(&cib), [Level::Warning]);
+    }
+
+    #[test]
+    fn disarmed_watchdogs_are_reported_also_after_maintenance_mode() {
+        let mut cib = Cib::new();
+        cib.set_property("hafen-disarmed", "34s");
         assert_eq!(levels(&cib), [Level::Warning]);
     }
 

@@ -2,6 +2,8 @@
 
 use clap::{Args, Subcommand};
 
+use super::AssumeYes;
+
 /// The option with which a script confirms a host's name.
 #[derive(Debug, Args)]
 pub(crate) struct HostConfirmation {
@@ -97,6 +99,17 @@ pub(crate) enum FenceCommand {
         /// Remove it even if no other device fences its hosts
         #[arg(long)]
         force: bool,
+    },
+    /// Prepare work on the network: begin maintenance mode, and disarm the watchdogs
+    ///
+    /// VMs keep running when the hosts lose each other. None is recovered until `hafen fence arm`.
+    #[command(after_help = "Example:\n  hafen fence disarm")]
+    Disarm,
+    /// Arm the watchdogs again, and end maintenance mode. All hosts must be back
+    #[command(after_help = "Example:\n  hafen fence arm")]
+    Arm {
+        #[command(flatten)]
+        assume_yes: AssumeYes,
     },
     /// Clear the fencing history of a host, after you have fixed what failed
     #[command(after_help = "Examples:\n  hafen fence forget host3\n  hafen fence forget --all")]

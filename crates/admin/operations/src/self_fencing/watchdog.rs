@@ -9,6 +9,7 @@ use hafen_cib::Cib;
 use hafen_cib::checks::watchdog_resets_after_ms;
 use serde::{Deserialize, Serialize};
 
+use super::disarm::{disarmed_wait_ms, forget_disarming};
 use super::{hosts_of, refusal, without_device};
 use crate::{Cluster, Failure, GetDetectionTimes, names};
 
@@ -20,7 +21,7 @@ const HOSTS_MINIMUM: usize = 3;
 /// How much longer than `watchdog-timeout` a driver's shortest timeout may be.
 const SLOWER_MAXIMUM_MS: u64 = 120_000;
 /// Timeout for all hosts to arm their watchdogs.
-const ARMING_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const ARMING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A watchdog device of the kernel.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,10 +166,11 @@ fn slowest_reset_ms(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u6
     watchdog_resets_after_ms(cib, quorum_known_ms + watchdogs.iter().map(extra_ms).max().unwrap_or(0))
 }
 
-/// Returns how long the others must wait for a lost host: a third more than its slowest reset, and no less than they do now.
+/// Returns how long the others must wait for a lost host: a third more than its slowest reset, and no less than they did.
 fn wait_seconds(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> u64 {
     let needed_ms = slowest_reset_ms(cib, watchdogs, quorum_known_ms);
-    let present_ms = u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0);
+    let present_ms =
+        disarmed_wait_ms(cib).unwrap_or(u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0));
     needed_ms.saturating_mul(4).div_ceil(3_000).max(present_ms.div_ceil(1000))
 }
 
@@ -275,10 +277,19 @@ impl Cluster {
             Ok(None)
         });
         if let Some(unarmed) = unarmed {
-            self.stop_relying_on_watchdogs()?;
+            self.change_unasked(|cib| {
+                cib.set_property(WAIT, "0");
+                Ok::<_, Failure>(())
+            })?;
             return Err(refusal(format!(
                 "{unarmed}, so watchdog fencing is off. See `journalctl -u hafen` there"
             )));
+        }
+        if disarmed_wait_ms(&before).is_some() {
+            self.change_unasked(|cib| {
+                forget_disarming(cib);
+                Ok::<_, Failure>(())
+            })?;
         }
         Ok(WatchdogSetup { watchdogs, wait_seconds })
     }
@@ -305,7 +316,7 @@ impl Cluster {
     /// Disarms the watchdogs. Without `force`, it refuses to leave a host without fencing.
     pub fn remove_watchdog(&mut self, force: bool) -> Result<(), Failure> {
         let cib = self.cib(false)?;
-        if cib.property_timeout_ms(WAIT) == 0 {
+        if cib.property_timeout_ms(WAIT) == 0 && disarmed_wait_ms(&cib).is_none() {
             let more = if cib.has_lease() {
                 ". The lease keeps them armed until `hafen fence remove disk`"
             } else {
@@ -319,12 +330,9 @@ impl Cluster {
         if !force && !bare.is_empty() && is_needed {
             return Err(last_fencing(&bare));
         }
-        self.stop_relying_on_watchdogs()
-    }
-
-    fn stop_relying_on_watchdogs(&mut self) -> Result<(), Failure> {
         self.change_unasked(|cib| {
             cib.set_property(WAIT, "0");
+            forget_disarming(cib);
             Ok(())
         })
     }

@@ -1,5 +1,7 @@
 //! Tests the set-up of the lease and the watchdogs, their bad input, and their drills. The power switch is the hosts' watchdog.
 
+use std::time::Duration;
+
 use hafen_lab::san::DISK;
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
@@ -137,6 +139,40 @@ fn finish_with_sbd(lab: &Lab) {
     assert_eq!(printed(lab, &header), before);
     does(lab, "host2", "kill $(cat /run/sbd.pid)");
     expect(lab, true, &finish, &["is the lease disk", "Hafen manages the cluster now"]);
+}
+
+#[test]
+fn full_disarmed_hosts_keep_their_resources_while_all_links_are_down() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, with_san(3));
+    let (all, switch) = (["host1", "host2", "host3"], lab.frame_switch().expect("a switch"));
+    await_status(&lab, 3, "Nothing to do");
+    does(&lab, "host1", "hafen fence add watchdog watchdog-timeout=3s");
+    does(&lab, "host1", "hafen crm_attribute -n stonith-watchdog-timeout -v 77s");
+    all.iter().for_each(|host| drop(does(&lab, host, "touch /run/first-boot")));
+
+    expect(&lab, true, "hafen fence disarm", &["the watchdogs fence no host"]);
+    assert!(printed(&lab, "hafen check").contains("hafen fence arm"));
+    all.iter().for_each(|host| switch.cut(host, None, None).expect("cut"));
+    // An armed watchdog resets its host after the detection time and 3 s.
+    std::thread::sleep(Duration::from_secs(25));
+    expect(&lab, false, "hafen fence arm", &["this needs all hosts"]);
+    switch.heal(None).expect("healed");
+    until("the hosts are back", || printed(&lab, "hafen fence arm").ends_with("exit 0"));
+
+    await_status(&lab, 3, "Nothing to do");
+    expect(&lab, true, "hafen fence drill", &["watchdog at host3", "armed, 3 s"]);
+    let shown = printed(&lab, "hafen crm configure show");
+    assert!(
+        shown.contains("stonith-watchdog-timeout=77s") && shown.contains("maintenance-mode=false"),
+        "{shown}"
+    );
+    assert!(!shown.contains("disarmed"), "{shown}");
+    assert!(all.iter().all(|host| boot(&lab, host).contains("first")), "a host was reset");
+    assert!(!printed(&lab, "hafen events").contains("stop r1"));
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::target;
 
 const PROOF_MINIMUM: &str = "fencing-proof-minimum";
 
-/// What to do about a [`PROOF_MINIMUM`] with which a person's confirmation does not count.
+/// The remedy for a [`PROOF_MINIMUM`] with which a person's confirmation does not count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ProofChange {
     /// Lower it to `human`. It is the default of earlier releases, and other devices count as before.

@@ -1,10 +1,11 @@
-//! `hafen fence add`, `hafen fence change` and `hafen fence remove`, for the watchdog and the lease disk.
+//! The commands of `hafen fence` for the watchdog and the lease disk.
 
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::Cluster;
 use hafen_operations::self_fencing::{ChosenWatchdog, LeaseOptions, WatchdogOptions, softdog_sentence};
 
+use super::super::editing::{cluster, guard_settings};
 use super::super::text::wrapped;
 use super::cluster_of;
 use crate::arguments::{ConnectionOptions, FenceAdd, FenceChange};
@@ -173,6 +174,24 @@ pub(super) fn remove(cluster: &mut Cluster, what: &str, force: bool) -> anyhow::
         ));
     }
     outln!("The lease is off. The disk was left as it is.");
+    Ok(())
+}
+
+pub(super) fn disarm(connection: &ConnectionOptions) -> anyhow::Result<()> {
+    let disarmed = cluster_of(target::connect(connection)?, "fence disarm").disarm()?;
+    let watchdogs = if disarmed.had_watchdogs { ", and the watchdogs fence no host" } else { "" };
+    outln!("Maintenance mode is on{watchdogs}. No VM is recovered until you run `hafen fence arm`.");
+    disarmed.warnings.into_iter().for_each(|text| warn(format!("{text}.")));
+    Ok(())
+}
+
+pub(super) fn arm(yes: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
+    if let Some(setup) = cluster_of(target::connect(connection)?, "fence arm").rearm()? {
+        print_watchdogs(&setup.watchdogs);
+        outln!("The watchdogs are armed.");
+    }
+    let mut cluster = cluster(target::connect(connection)?, guard_settings(yes, &[]), "fence arm");
+    outln!("Maintenance mode {}.", if cluster.end_maintenance()? { "has ended" } else { "is off" });
     Ok(())
 }
 
