@@ -41,7 +41,16 @@ pub(crate) fn gather(host: &Host) -> CheckFacts {
         key_renewal_under_way: renewal::corosync::is_under_way(host),
         kept_out: ring_check::reason(&host.paths),
         enabled_lock_units: enabled_lock_units(&host.paths.at("/etc/systemd/system")),
+        has_real_time_on_one_cpu: has_real_time_on_one_cpu(&host.paths.at("/")).unwrap_or(false),
     }
+}
+
+fn has_real_time_on_one_cpu(root: &Path) -> Option<bool> {
+    let pid: u32 = read_trimmed(&root.join("run/corosync.pid"))?.parse().ok()?;
+    let stat = read_trimmed(&root.join(format!("proc/{pid}/stat")))?;
+    // See proc_pid_stat(5): field 40 is the real-time priority.
+    let priority = stat.split_once("(corosync) ")?.1.split(' ').nth(37)?;
+    Some(priority != "0" && read_trimmed(&root.join("sys/devices/system/cpu/online"))? == "0")
 }
 
 /// Reads the links in systemd's folder. A masked unit keeps the link that has enabled it.
@@ -177,6 +186,26 @@ mod tests {
     fn two_ports_of_a_card_are_one_piece_of_hardware() {
         assert_eq!(card("0000:03:00.1"), card("0000:03:00.0"));
         assert_eq!(card("virtio0"), "virtio0");
+    }
+
+    #[test]
+    fn real_time_priority_counts_only_on_a_single_cpu() {
+        let root = tempfile::tempdir().expect("a folder");
+        let found = |cpus: &str, priority_and_policy: &str| {
+            let stat = format!("7 (corosync) S {}{priority_and_policy} 0 0\n", "5 ".repeat(36));
+            for (path, text) in
+                [("run/corosync.pid", "7\n"), ("proc/7/stat", &stat), ("sys/devices/system/cpu/online", cpus)]
+            {
+                let path = root.path().join(path);
+                fs::create_dir_all(path.parent().expect("a folder")).expect("made");
+                fs::write(path, text).expect("written");
+            }
+            has_real_time_on_one_cpu(root.path())
+        };
+        assert_eq!(
+            [found("0\n", "99 2"), found("0\n", "0 0"), found("0-3\n", "99 2")],
+            [true, false, false].map(Some)
+        );
     }
 
     #[test]

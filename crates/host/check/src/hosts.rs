@@ -19,6 +19,7 @@ pub(crate) const CLOCK_ERROR_MS: u64 = 60_000;
 const TIME_SERVICE: &str = "Run a time service on all hosts: chrony or systemd-timesyncd";
 
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
+    cpus(situation, lines);
     answers(situation, lines);
     names(situation, lines);
     clocks(situation, lines);
@@ -28,6 +29,19 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     }
     certificates(situation, lines);
     watchdogs(situation, lines);
+}
+
+fn cpus(situation: &CheckInput, lines: &mut CheckResults) {
+    for facts in situation.known().into_iter().filter(|facts| facts.check.has_real_time_on_one_cpu) {
+        lines.warning(
+            Topic::Hosts,
+            format!(
+                "{} has one CPU, on which Corosync's real-time priority can starve the network",
+                facts.name
+            ),
+            "Give it a second CPU, or set `sched_rr: no` in the section `system` of corosync.conf",
+        );
+    }
 }
 
 fn certificates(situation: &CheckInput, lines: &mut CheckResults) {

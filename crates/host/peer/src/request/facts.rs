@@ -83,6 +83,8 @@ pub struct CheckFacts {
     pub kept_out: Option<String>,
     /// The units of the DLM, lvmlockd and OCFS2's cluster stack that systemd starts at boot.
     pub enabled_lock_units: Vec<String>,
+    /// Whether Corosync has real-time priority on the host's only CPU.
+    pub has_real_time_on_one_cpu: bool,
 }
 
 impl CheckFacts {
