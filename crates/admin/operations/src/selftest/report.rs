@@ -87,12 +87,14 @@ impl HostGroup {
     #[must_use]
     pub fn text(&self) -> String {
         let all = &self.hardware;
-        let sizes =
-            format!("{} threads, {} of memory", all.cpu_threads, hafen_vm_config::format_mib(all.memory_mib));
-        let cards = all.cards.iter().map(|card| match card.speed_mbit {
-            Some(speed) => format!("{} at {speed} Mbit/s", card.driver),
-            None => card.driver.clone(),
-        });
+        let (threads, memory) = (all.cpu_threads, hafen_vm_config::format_mib(all.memory_mib));
+        let sizes = format!("{threads} thread{}, {memory} of memory", if threads == 1 { "" } else { "s" });
+        let mut counts: BTreeMap<String, u32> = BTreeMap::new();
+        for card in &all.cards {
+            let speed = card.speed_mbit.map(|speed| format!(" at {speed} Mbit/s")).unwrap_or_default();
+            *counts.entry(format!("{}{speed}", card.driver)).or_default() += 1;
+        }
+        let cards = counts.into_iter().map(|(card, count)| format!("{count} x {card}"));
         let watchdogs = all.watchdog_drivers.iter().map(|driver| format!("watchdog {driver}"));
         let programs = [
             ("kernel", &all.kernel),
@@ -259,6 +261,7 @@ mod tests {
     use hafen_procedures::selftest::report::{Cause, FINDINGS_MAXIMUM};
 
     use super::*;
+    use crate::selftest::calls::PhysicalCard;
 
     #[test]
     fn the_publishable_report_has_no_name_and_no_free_text() {
@@ -288,6 +291,16 @@ mod tests {
                 && text.contains("Migration from host 1 to host 2"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn equal_cards_are_counted() {
+        let card = |speed_mbit| PhysicalCard { driver: "igb".to_owned(), speed_mbit };
+        let cards = vec![card(Some(1000)), card(None), card(Some(1000))];
+        let mut report = Report::new(Findings::default(), 0);
+        report.add_host("h1".to_owned(), Some(Hardware { cpu_threads: 1, cards, ..Hardware::default() }));
+        let text = report.markdown();
+        assert!(text.contains("1 thread, ") && text.contains("1 x igb, 2 x igb at 1000 Mbit/s"), "{text}");
     }
 
     #[test]

@@ -20,7 +20,7 @@ use crate::{Cluster, Failure};
 /// Limit of the bridges and VLANs that are tested.
 const NETWORKS_MAXIMUM: usize = 100;
 
-/// What a selftest would do, and what is known before it.
+/// The plan of a selftest, with the findings that are known before it.
 #[derive(Debug, Clone, Default)]
 pub struct Survey {
     pub plan: Plan,
@@ -47,6 +47,17 @@ fn networks_of(vm: &VmDefinition) -> Vec<Network> {
     let plain =
         cards.filter(|one| one.attribute("type") == Some("bridge") && one.child("virtualport").is_none());
     plain.filter_map(|one| one.child("source")?.attribute("bridge")).map(network_named).collect()
+}
+
+/// Removes the channel of the guest agent, whose silence a snapshot would warn of. A definition for xl has none.
+fn without_agent(guest: VmDefinition) -> VmDefinition {
+    let remove = |document: &mut Document| {
+        let channel = document.root().child("devices").and_then(|all| all.child("channel"));
+        if let Some(channel) = channel.map(|one| one.node()) {
+            document.remove(channel);
+        }
+    };
+    guest.with_tree(remove).unwrap_or(guest)
 }
 
 /// Returns a priority below that of every resource. A far lower one would decide a race for `priority-fencing-delay`.
@@ -280,7 +291,8 @@ impl Cluster {
         // That has made the folder the default for new disks.
         change.work = change.base.clone();
         let files = Vec::from_iter(planned.file);
-        let guest = recipe.definition(hypervisor, has_hardware, &[planned.drive], identities())?;
+        let guest =
+            without_agent(recipe.definition(hypervisor, has_hardware, &[planned.drive], identities())?);
         let fit = change.fit_new(&guest, &files, hosts)?;
         change.judge(VM, &guest, &fit, true)?;
         let priority = lowest_priority(&change.base).to_string();

@@ -16,7 +16,7 @@ use super::report::{Cause, Check, Finding, Findings, Network, Outcome};
 /// A pool or a network, with the hosts that lack it.
 pub type Available<T> = (T, BTreeSet<String>);
 
-/// What a cluster has to test.
+/// The parts of a cluster to test.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The hosts that the means of fencing are asked about.

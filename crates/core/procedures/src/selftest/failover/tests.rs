@@ -8,7 +8,7 @@ const PASSED: Outcome = Outcome::Passed;
 const NOT_SAFE: Outcome = Outcome::Skipped(Cause::NotSafe);
 const OTHER_VMS: Outcome = Outcome::Skipped(Cause::OtherVms);
 
-/// What happens at one step of a run.
+/// The event at one step of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Event {
     Nothing,
