@@ -16,6 +16,11 @@ use crate::{PoolKind, Site};
 pub(crate) const MARK: &str = "from the site file";
 const FILESYSTEM: &str = "ocf:heartbeat:Filesystem";
 
+/// Returns the cluster's hosts. Remote nodes are no part of a site.
+pub(crate) fn hosts_of(cib: &Cib) -> impl Iterator<Item = &str> {
+    cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname())
+}
+
 fn top(resource: Resource<'_>) -> Resource<'_> {
     std::iter::successors(Some(resource), |one| one.parent()).last().unwrap_or(resource)
 }
@@ -47,8 +52,8 @@ fn add(cib: &mut Cib, id: &str, agent: &str, on_fail: &str, base: Option<&str>) 
             "order {id}-after-{base} Mandatory: {base} {id}-clone\ncolocation {id}-with-{base} inf: {id}-clone {base}\n"
         );
     }
-    for host in cib.configured_nodes().filter(|_| !cib.property_boolean("symmetric-cluster")) {
-        text += &format!("location {id}-on-{0} {id}-clone 0: {0}\n", host.uname());
+    for host in hosts_of(cib).filter(|_| !cib.property_boolean("symmetric-cluster")) {
+        text += &format!("location {id}-on-{host} {id}-clone 0: {host}\n");
     }
     statements(cib, &text)?;
     Ok(format!("{id}-clone"))
@@ -219,7 +224,31 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
         }
     }
     wait_for_mounts(cib);
+    keep_off_remote_nodes(cib)?;
     san::keep_off(site, cib)
+}
+
+/// Bans the site's clones from remote nodes and guest nodes, which have neither Corosync nor the site's disks. A mount of NFS can
+/// work there.
+fn keep_off_remote_nodes(cib: &mut Cib) -> Result<(), String> {
+    let is_node = |one: Resource<'_>| {
+        (one.provider(), one.agent_type()) == ("pacemaker", "remote") || one.meta("remote-node").is_some()
+    };
+    if !cib.primitives().any(is_node) {
+        return Ok(());
+    }
+    let local = cib.primitives().filter(|one| one.instance_attribute("fstype") != Some("nfs")).map(top);
+    let clones = local.filter(|one| {
+        one.kind() == ResourceKind::Clone && one.element().attribute("description") == Some(MARK)
+    });
+    let text: String = clones
+        .map(|clone| clone.id())
+        .filter(|id| cib.document().by_id(&format!("{id}-on-hosts")).is_none())
+        .map(|id| {
+            format!("location {id}-on-hosts {id} resource-discovery=never rule -inf: #kind ne cluster\n")
+        })
+        .collect();
+    statements(cib, &text)
 }
 
 /// Makes the cluster ignore failed monitors of the NFS and OCFS2 pools, unless the user has set `on-fail`. These monitors can hang on

@@ -56,6 +56,24 @@ fn logged_in(content: &Content) -> Vec<SiteFacts> {
 }
 
 #[test]
+fn a_remote_node_is_no_host_of_the_site_and_gets_only_its_nfs_mounts() {
+    let site =
+        site(&format!("{SAN}[pool.files]\ntype = \"directory\"\npath = \"/srv/f\"\nnfs = \"10.0.0.9:/f\"\n"));
+    let hosts = logged_in(&Content::Empty);
+    let before = plan(&site, &hosts).cib.to_xml();
+    assert!(!before.contains("#kind"));
+    let remote = before.replace("</nodes>", r#"<node id="far" uname="far" type="remote"/></nodes>"#).replace(
+        "</resources>",
+        r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/></resources>"#,
+    );
+    let plan = hafen_site_config::plan(&site, &hosts, &Cib::parse(&remote).expect("a CIB"), &[]);
+    assert!(!plan.findings.to_string().contains("far"), "{}", plan.findings);
+    let is_banned = |id: &str| plan.cib.document().by_id(&format!("{id}-clone-on-hosts")).is_some();
+    assert_eq!(["dlm", "lvmlockd", "pool-san", "pool-files"].map(is_banned), [true, true, true, false]);
+    assert!(hafen_site_config::plan(&site, &hosts, &plan.cib, &[]).cib == plan.cib);
+}
+
+#[test]
 fn a_lease_disk_is_one_line_and_is_erased_only_by_name() {
     let lease = site(&format!("{}[fencing]\ndisk = \"vms\"\n", SAN.split("[pool").next().expect("a part")));
     let empty = plan(&lease, &logged_in(&Content::Empty));
