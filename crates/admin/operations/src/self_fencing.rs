@@ -61,7 +61,7 @@ impl Cluster {
         if !absent.is_empty() {
             let absent = names(&absent);
             return Err(refusal(format!(
-                "this needs all hosts, and Hafen does not run on {absent}. Start it there"
+                "this needs all hosts, and this one has no contact with {absent}. Repair the network, or start Hafen there"
             )));
         }
         let mut hosts: Vec<String> = status.hosts.into_iter().map(|host| host.name).collect();

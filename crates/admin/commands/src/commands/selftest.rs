@@ -20,6 +20,10 @@ const DISRUPTIVE_WARNING: &str = "Each host is emptied and then really failed, o
     the other hosts first. A step that could endanger another VM is skipped.";
 
 pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
+    let folder = arguments.report.as_deref().and_then(Path::parent);
+    if let Some(folder) = folder.filter(|folder| !folder.as_os_str().is_empty() && !folder.is_dir()) {
+        return Err(WrongInput(format!("there is no folder {} for the report", folder.display())).into());
+    }
     let mut cluster = cluster(target::connect(connection)?, guard_settings(true, &[]), "selftest");
     if arguments.last {
         let last = cluster.tasks()?.into_iter().rfind(|task| task.kind == TaskKind::Selftest);
@@ -34,11 +38,13 @@ pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions)
         networks: networks.collect(),
         folder: arguments.folder.clone(),
     };
-    let text = preview(&cluster.survey_selftest(&request)?);
+    let survey = cluster.survey_selftest(&request)?;
+    let text = preview(&survey);
     if arguments.dry_run {
         let warning = if arguments.disruptive { wrapped("", DISRUPTIVE_WARNING) } else { String::new() };
         outln!("{text}{warning}Nothing was changed (--dry-run).");
-        return Ok(ExitCode::SUCCESS);
+        let has_failed = survey.findings.all.iter().any(|one| one.has_failed());
+        return Ok(if has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS });
     }
     eprint!("{text}");
     let name = cluster.running()?.brief_status()?.cluster;
@@ -133,6 +139,7 @@ fn show(
             .iter()
             .map(|group| wrapped("", &printable(&format!("{}: {}", group.hosts.join(", "), group.text()))));
         outln!("\n{}\n{}\n{}.", String::from_iter(hardware), rows(&report), report.summary());
+        report.gaps().into_iter().for_each(|gap| out!("{}", wrapped("", gap)));
     }
     arguments.report.iter().try_for_each(|path| write(&report, path))?;
     if !report.is_complete {

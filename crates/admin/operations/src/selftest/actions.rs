@@ -1,5 +1,6 @@
 //! Stops, starts and measures the test VM. A function that returns no reply is called again after a pause.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use hafen_analysis::explain::explain;
@@ -99,6 +100,18 @@ pub(super) fn obstacle(cluster: &mut Cluster, host: &str) -> Result<Option<Reply
     after.set_property("placement-strategy", "default");
     let fits_without_limits = arrival(&preview(&live, &after, now())).is_some();
     Ok(Some(if fits_without_limits { skipped(Cause::NoRoom) } else { failed(Cause::NotPlaced, why) }))
+}
+
+/// Replaces the cause of a failure if a host was lost since that time, because the check then shows nothing about the set-up.
+pub(super) fn blame_lost_hosts(cluster: &mut Cluster, reply: Reply, since_ms: u64) -> Result<Reply, Failure> {
+    if !matches!(reply.outcome, Outcome::Failed(_)) {
+        return Ok(reply);
+    }
+    let client = cluster.running()?;
+    let fenced = client.fence_history(None)?.into_iter().filter(|one| one.began_ms >= since_ms);
+    let unclean = client.brief_status()?.hosts.into_iter().filter(|one| one.state == NodeState::Unclean);
+    let lost: BTreeSet<String> = fenced.map(|one| one.target).chain(unclean.map(|one| one.name)).collect();
+    Ok(if lost.is_empty() { reply } else { failed(Cause::HostLost, Vec::from_iter(lost).join(", ")) })
 }
 
 /// Stops the test VM. Its failures are cleared once, which `is_cleared` records.

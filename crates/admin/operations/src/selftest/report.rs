@@ -67,7 +67,7 @@ impl Aliases {
 
     fn check(&mut self, check: &Check) -> Check {
         match check {
-            Check::Host => Check::Host,
+            Check::Host | Check::Recovery => check.clone(),
             Check::Start(pool) => Check::Start(self.of("pool", pool)),
             Check::Migration(from) => Check::Migration(self.of("host", from)),
             Check::Network(Network { bridge, vlan }) => Check::Network(Network {
@@ -172,6 +172,17 @@ impl Report {
         format!("Checks: {passed} passed, {failed} failed, {skipped} skipped{omitted}{end}")
     }
 
+    /// Returns a sentence for each main part of a selftest that this one has not tried at all.
+    #[must_use]
+    pub fn gaps(&self) -> Vec<&'static str> {
+        let is_start = |one: &Finding| matches!(one.check, Check::Start(_)) && one.outcome == Outcome::Passed;
+        let has_started = self.omitted > 0 || self.findings.iter().any(is_start);
+        let vm = (!has_started).then_some("No VM was started.");
+        let switching =
+            "No host was switched off. Only `hafen selftest --disruptive` shows that fencing works.";
+        vm.into_iter().chain((!self.is_disruptive).then_some(switching)).collect()
+    }
+
     /// Returns the report without any name or free text from the cluster.
     #[must_use]
     pub fn publishable(&self) -> Self {
@@ -217,6 +228,7 @@ impl Report {
             Check::Backup(target) => (format!("Backup to {target}"), "on", ""),
             Check::Fencing(by) => (format!("Query of {}", way(by)), "for", ""),
             Check::Failover(by) => (format!("Failover by {}", way(by)), "of", "recovery in "),
+            Check::Recovery => ("Recovery of a VM after the loss".to_owned(), "of", ""),
         };
         let hosts = if finding.hosts.is_empty() {
             String::new()
@@ -291,6 +303,17 @@ mod tests {
                 && text.contains("Migration from host 1 to host 2"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn a_test_that_started_no_vm_and_failed_no_host_says_so() {
+        let mut report = Report::default();
+        assert!(
+            matches!(report.gaps()[..], [vm, fencing] if vm.contains("No VM") && fencing.contains("--disruptive"))
+        );
+        report.findings.push(Finding::new(Check::Start("pool".to_owned()), "h1", Outcome::Passed));
+        report.is_disruptive = true;
+        assert!(report.gaps().is_empty());
     }
 
     #[test]

@@ -265,7 +265,7 @@ impl SelftestState {
         if self.work.began_ms.is_none() && !matches!(action, Action::Stop | Action::Remove) {
             context.log(describe(&action, run));
         }
-        self.work.began_ms.get_or_insert(context.now_ms());
+        let began_ms = *self.work.began_ms.get_or_insert(context.now_ms());
         let duration_ms = self.work.elapsed_ms(context);
         let reply = match self.work.advance(&action, run, context) {
             Ok(Next::Flow(flow)) => return Ok(Some(flow)),
@@ -280,6 +280,7 @@ impl SelftestState {
             }
             Err(failure) => failure_reply(&action, failure.to_string()),
         };
+        let reply = actions::blame_lost_hosts(context.root(), reply, began_ms)?;
         let times = match (&action, reply.measured_ms) {
             (Action::Start(host), Some(duration_ms)) => Some((host.clone(), Times::Start { duration_ms })),
             (Action::Migrate { to, .. }, Some(pause_ms)) => {

@@ -107,7 +107,11 @@ impl Hosts {
 
     /// Fails unless all hosts have replied. A missing reply never proves that a VM does not run there.
     pub(super) fn must_be_complete(&self) -> Result<(), Failure> {
-        let silent = |why| Failure::Silent(format!("every host must report which VMs it runs, but {why}"));
+        let silent = |why| {
+            Failure::Silent(format!(
+                "every host must report which VMs it runs, but {why}. See `hafen status`"
+            ))
+        };
         self.absent.first().map_or(Ok(()), |why| Err(silent(why)))
     }
 

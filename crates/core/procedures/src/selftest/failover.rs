@@ -239,6 +239,9 @@ struct Attempt {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trial {
     pub level: Level,
+    /// Whether this is about the recovery of the test VM, after the level has passed.
+    #[serde(default)]
+    pub is_recovery: bool,
     pub outcome: Outcome,
     pub detail: String,
     /// From the failure until the fencing began, and until the test VM answered again.
@@ -272,7 +275,8 @@ pub struct State {
 
 impl Trial {
     fn new(level: Level, outcome: Outcome, detail: &str) -> Self {
-        Self { level, outcome, detail: detail.to_owned(), notice_ms: None, answer_ms: None, fence_ms: None }
+        let detail = detail.to_owned();
+        Self { level, is_recovery: false, outcome, detail, notice_ms: None, answer_ms: None, fence_ms: None }
     }
 }
 
@@ -294,13 +298,14 @@ impl State {
     pub fn findings(&self, host: &str) -> Vec<Finding> {
         let mut findings = Vec::new();
         for trial in &self.trials {
-            let ways = match &trial.level {
-                Level::Devices(ids) => ids.iter().cloned().map(Way::Device).collect(),
-                Level::Watchdog => vec![Way::Watchdog],
-                Level::Lease => vec![Way::Lease],
+            let checks = match &trial.level {
+                _ if trial.is_recovery => vec![Check::Recovery],
+                Level::Devices(ids) => ids.iter().cloned().map(Way::Device).map(Check::Failover).collect(),
+                Level::Watchdog => vec![Check::Failover(Way::Watchdog)],
+                Level::Lease => vec![Check::Failover(Way::Lease)],
             };
-            findings.extend(ways.into_iter().map(|way| {
-                let finding = Finding::new(Check::Failover(way), host, trial.outcome);
+            findings.extend(checks.into_iter().map(|check| {
+                let finding = Finding::new(check, host, trial.outcome);
                 finding.with_detail(&trial.detail).measured(trial.answer_ms)
             }));
         }

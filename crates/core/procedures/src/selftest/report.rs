@@ -57,6 +57,8 @@ pub enum Check {
     Fencing(Way),
     /// The host is really failed, and the VM comes back elsewhere.
     Failover(Way),
+    /// The test VM comes back after the host has reset itself. If it does, the time is that of a [`Self::Failover`].
+    Recovery,
 }
 
 /// The cause of a failed or skipped check.
@@ -64,6 +66,8 @@ pub enum Check {
 #[serde(rename_all = "kebab-case")]
 pub enum Cause {
     HostUnavailable,
+    /// A host has failed while the check ran.
+    HostLost,
     /// The host's release lacks the calls of the selftest.
     OlderRelease,
     NoHypervisor,
@@ -117,7 +121,7 @@ pub enum Cause {
     HostStaysOff,
     /// The test could endanger other VMs.
     OtherVms,
-    /// The cluster could not spare the host.
+    /// The host could not be failed safely.
     NotSafe,
 }
 
@@ -127,6 +131,7 @@ impl Cause {
     pub fn text(self) -> &'static str {
         match self {
             Self::HostUnavailable => "The host is not online",
+            Self::HostLost => "A host was lost during the check",
             Self::OlderRelease => "A host has an older release",
             Self::NoHypervisor => "The host has neither KVM with libvirt nor xl with HVM",
             Self::NoRoom => "The host has no room for the test VM",
@@ -138,7 +143,7 @@ impl Cause {
             Self::NotOnXen => "Hafen cannot do that on Xen",
             Self::NotSupported => "That is not possible here",
             Self::SingleHost => "That needs a second host",
-            Self::NoVm => "The test VM could not run there",
+            Self::NoVm => "No test VM was running",
             Self::PoolUnusable => "The host cannot use the pool",
             Self::PoolNotShared => "The pool is not the one that the other hosts see",
             Self::NotCreated => "The test VM could not be created",
@@ -164,7 +169,7 @@ impl Cause {
             Self::NotRecovered => "The test VM has not come back on another host",
             Self::HostStaysOff => "The host has not come back",
             Self::OtherVms => "The test could endanger other VMs",
-            Self::NotSafe => "The cluster could not spare the host",
+            Self::NotSafe => "The host could not be failed safely",
         }
     }
 
@@ -173,6 +178,7 @@ impl Cause {
     pub fn next_step(self) -> &'static str {
         match self {
             Self::HostUnavailable => "Bring it online, and test again",
+            Self::HostLost => "See `hafen incident list`, and test again",
             Self::OlderRelease => "Run `hafen update`",
             Self::NoHypervisor => "If it is to run VMs, see `hafen check`",
             Self::NoRoom => "See `hafen capacity`",
@@ -192,12 +198,14 @@ impl Cause {
             Self::NotStarted => "Check the hypervisor and the pool on that host",
             Self::NotStopped => "Check the hypervisor of its host",
             Self::NoAnswer => "Check the filters and the STP delay of the bridge",
-            Self::BridgeMissing => "Add it to the site file, and run `hafen site apply`",
-            Self::NetworkCut => "Check its cable, and the VLANs of its switch port",
+            Self::BridgeMissing => {
+                "Check its name, or add it to the site file. A VLAN is given as br0,vlan=20"
+            }
+            Self::NetworkCut => "Check the bridge's ports there, the cable, and the VLANs of the switch port",
             Self::MigrationFailed => "See `hafen check`, and the firewalls of both hosts",
             Self::AcceptsNoMigration => "Open its ports: for libvirt, TCP 16514 and 49152 to 49215",
             Self::NotLive => "See `hafen events`",
-            Self::SnapshotFailed => "Check the space of the pool",
+            Self::SnapshotFailed => "Check the space and the permissions of the pool",
             Self::BackupFailed => "Check that each host reaches the target",
             Self::BackupLeft => "See `hafen backup list`, and remove it with restic",
             Self::NotCovered => "See `hafen fence --help`",

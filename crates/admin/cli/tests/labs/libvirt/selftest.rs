@@ -1,5 +1,6 @@
 //! Tests `hafen selftest` with its own VM.
 
+use hafen_sys::Signal;
 use serde_json::Value;
 
 use crate::fixture::{Fixture, until};
@@ -49,9 +50,29 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
     assert!(fixture.try_run("host2", "hafen selftest --last").contains("has not run to its end"));
     leaves_nothing();
 
+    let refused = fixture.try_run("host1", &format!("{test} --report /run/none/report.md"));
+    assert!(refused.contains("no folder /run/none") && !refused.contains("task cancel"), "{refused}");
+
     run("ip link add br1 up type bridge");
+    assert!(fixture.try_run("host1", "hafen selftest --dry-run --bridge br1").ends_with("exit 1"));
     let output = fixture.try_run("host1", &format!("hafen selftest --folder {shared} --bridge br1"));
     assert!(output.contains("FAILED  Network br1 on host2") && output.ends_with("exit 1"), "{output}");
     leaves_nothing();
+
+    // A host that is lost under the test VM is named, and not taken for a mistake in the set-up.
+    run(&format!("{test} </dev/null >/run/lost 2>&1 &"));
+    until("the test VM starts on host2", || {
+        !fixture.processes("host2", &["guest=hafen-selftest,"]).is_empty()
+    });
+    fixture.signal("host1", &["libvirtd"], Signal::STOP);
+    until("the migration begins", || run("cat /run/lost").contains("Migrating the test VM from host2"));
+    fixture.lab.power().off("host2").expect("off");
+    fixture.signal("host1", &["libvirtd"], Signal::CONT);
+    let output =
+        fixture.try_run("host1", "hafen selftest --last").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        output.contains("A host was lost during the check (host2)") && !output.contains("firewall"),
+        "{output}"
+    );
     Some(())
 }

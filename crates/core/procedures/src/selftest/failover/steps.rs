@@ -79,10 +79,12 @@ impl<O: Observer> Context<'_, O> {
 
     /// Records an outcome for all ways that wait, or else for the recovery. A failure counts for the first, and skips the others.
     pub(super) fn give_up(&mut self, outcome: Outcome, detail: &str) {
-        let mut levels = std::mem::take(&mut self.state.setup.levels);
+        let levels = std::mem::take(&mut self.state.setup.levels);
         if levels.is_empty() {
             let passed = self.state.trials.iter().find(|one| one.outcome == Outcome::Passed);
-            levels.extend(passed.map(|one| one.level.clone()));
+            let recovery = passed
+                .map(|one| Trial { is_recovery: true, ..Trial::new(one.level.clone(), outcome, detail) });
+            self.state.trials.extend(recovery);
         }
         for (index, level) in levels.into_iter().enumerate() {
             self.state.trials.push(match outcome {
@@ -237,19 +239,15 @@ impl<O: Observer> Context<'_, O> {
             }
             () => return Ok(self.enter(Phase::Place)),
         };
-        self.skip_recovery(cause, &why);
+        self.give_up(Outcome::Skipped(cause), &why);
         Ok(self.enter(Phase::Done))
-    }
-
-    fn skip_recovery(&mut self, cause: Cause, why: &str) {
-        self.give_up(Outcome::Skipped(cause), &format!("the recovery of a VM was not measured: {why}"));
     }
 
     fn wait_for_vm(&mut self, why: &str) -> Step {
         if !self.has_lasted(WAIT_TIMEOUT_MS) {
             return Step::Wait;
         }
-        self.skip_recovery(Cause::NoVm, why);
+        self.give_up(Outcome::Skipped(Cause::NoVm), why);
         self.enter(Phase::EndWatch)
     }
 

@@ -151,6 +151,7 @@ fn a_card_is_proven_by_a_shutdown_beside_other_vms() {
     let mut model = with_lease(Model::new(2, &["card"])).busy();
     let (before, state) = (model.vms.clone(), run(&mut model));
     assert_eq!(outcomes(&state), [PASSED, PASSED, PASSED, OTHER_VMS]);
+    assert_eq!(state.findings(HOST)[3].check, Check::Recovery);
     assert_eq!(model.acts, [Act::PowerOff, Act::Fence, Act::StopFeeding, Act::FenceByLease]);
     assert_eq!(model.vms, before);
 
