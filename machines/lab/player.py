@@ -169,7 +169,9 @@ class Player:
         self.build = tested
         install(tested.program, "/usr/sbin/hafen")
         for host in ask("hosts").split():
-            for command, repeats in (("systemctl restart hafen", False), ("crm_resource --wait", True)):
+            for action, repeats in (("systemctl restart hafen", False), ("crm_resource --wait", True)):
+                # A machine can be a server outside the cluster.
+                command = f"test ! -e /etc/hafen/daemon.json || {action}"
                 self.command([host], command, Step(0, command), repeats=repeats)
 
     def new_fencings(self) -> list[str]:
