@@ -1,11 +1,19 @@
 //! Tests a cluster that mixes hosts of the previous release and of this one. `./dev full releases` builds the previous release.
 
+mod site;
+
 use std::collections::BTreeMap;
 use std::fs;
 
 use super::*;
 
 const HOSTS: [&str; 3] = ["host1", "host2", "host3"];
+
+fn previous_program() -> Option<String> {
+    let previous = std::env::var("HAFEN_PREVIOUS").unwrap_or_default();
+    let is_named = || hafen_test_support::require(!previous.is_empty(), "HAFEN_PREVIOUS names no program");
+    (can_hold_a_lab() && is_named()).then_some(previous)
+}
 
 fn crm(lab: &Lab, host: &str, command: &str) {
     does(lab, host, &format!("hafen crm -F {command}"));
@@ -70,12 +78,7 @@ fn arm_watchdogs(lab: &Lab) {
 
 #[test]
 fn full_hosts_are_upgraded_one_by_one() {
-    let previous = std::env::var("HAFEN_PREVIOUS").unwrap_or_default();
-    if !can_hold_a_lab()
-        || !hafen_test_support::require(!previous.is_empty(), "HAFEN_PREVIOUS names no program")
-    {
-        return;
-    }
+    let Some(previous) = previous_program() else { return };
     let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
     let (program, old) =
