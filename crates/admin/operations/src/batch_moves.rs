@@ -34,9 +34,7 @@ impl Cluster {
                 requests.push((present, options));
             }
         }
-        let hosts = cib.configured_nodes().filter(|node| node.node_type() == "member");
-        let judged = hosts.map(|node| {
-            let host = node.uname();
+        let judged = cib.host_names().map(|host| {
             let is_here = |(present, _): &&(Option<String>, Move)| present.as_deref() == Some(host);
             let (here, others): (Vec<_>, Vec<_>) = requests.iter().partition(is_here);
             let mut with = cib.clone();

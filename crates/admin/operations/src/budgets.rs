@@ -22,8 +22,7 @@ const ENDS_QUORUM: &str = "the other hosts would have no quorum, so nothing woul
 
 /// Whether fewer than half of the hosts would be left. With exactly half, Corosync's settings decide.
 fn ends_quorum(cib: &Cib, lost: &str) -> bool {
-    let hosts =
-        || cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname());
+    let hosts = || cib.host_names();
     let is_present = |host: &&str| cib.node_state(host).is_some_and(|state| state.is_member());
     let left = hosts().filter(is_present).filter(|host| *host != lost).count();
     left > 0

@@ -177,7 +177,7 @@ impl Cluster {
             .filter(|state| state.attribute("remote_node") != Some("true"))
             .filter(|state| !matches!(state.attribute("in_ccm"), None | Some("false" | "0")))
             .count();
-        let all = cib.configured_nodes().filter(|node| node.node_type() == "member").count();
+        let all = cib.host_names().count();
         Ok(CapacityReport {
             hosts: capacity.hosts,
             hosts_lost,

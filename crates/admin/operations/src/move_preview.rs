@@ -92,9 +92,7 @@ impl Cluster {
     pub fn stranded(&mut self) -> Result<Vec<StrandedResources>, Failure> {
         let mut cib = self.cib(true)?;
         hafen_cib::upgrade::upgrade(&mut cib);
-        let hosts = cib.configured_nodes().filter(|node| node.node_type() == "member");
-        let stranded = hosts.map(|node| {
-            let host = node.uname().to_owned();
+        let stranded = cib.host_names().map(str::to_owned).map(|host| {
             let found = forecast(&cib, now(), std::slice::from_ref(&host)).resources.into_iter();
             let nowhere = found.filter(|found| matches!(found.fate, ForecastOutcome::Nowhere { .. }));
             StrandedResources { host, resources: nowhere.map(|found| found.resource).collect() }

@@ -75,7 +75,7 @@ pub(crate) fn obstacles_in(cib: &Cib) -> Vec<String> {
         })
         .collect();
     let is_diskless = is_used(cib) && cib.fencing_devices().all(FencingDevice::is_watchdog);
-    if is_diskless && cib.configured_nodes().filter(|node| node.node_type() == "member").count() == 2 {
+    if is_diskless && cib.host_names().count() == 2 {
         found.push(
             "diskless SBD is the only fencing of two hosts, and Hafen does not rely on watchdogs alone there. Give SBD a disk, or \
              add a fence device"

@@ -106,7 +106,7 @@ pub fn plan(site: &Site, hosts: &[SiteFacts], cib: &Cib, erase: &[String]) -> Pl
         addresses: hosts.iter().map(|facts| (facts.host.clone(), addresses_after(site, facts))).collect(),
     };
     let (findings, line) = (&mut plan.findings, site.line("hosts", "", ""));
-    let members: BTreeSet<&str> = pools::hosts_of(cib).collect();
+    let members: BTreeSet<&str> = cib.host_names().collect();
     for host in members.iter().filter(|host| !site.hosts.contains_key(**host)) {
         findings.error(line, "", format!("[hosts] lacks {host}"), format!("Add a line {host} = NUMBER"));
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 use hafen_fix::{Fix, Hint};
 use hafen_vm_config::format_mib;
 
-pub(crate) use resources::{MARK, hosts_of, statements};
+pub(crate) use resources::{MARK, statements};
 pub use resources::{add_locks, configure, resource, users};
 
 use crate::facts::{Content, SiteFacts};

@@ -31,8 +31,7 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let devices: Vec<FencingDevice<'_>> =
         cib.fencing_devices().filter(|device| device.is_enabled() && !device.is_watchdog()).collect();
     // Only full cluster members are checked here, not remote nodes.
-    let members = cib.configured_nodes().filter(|node| node.node_type() == "member");
-    let hosts: Vec<String> = members.map(|node| node.uname().to_owned()).collect();
+    let hosts: Vec<String> = cib.host_names().map(str::to_owned).collect();
     for device in &devices {
         let fault = device.fixed_outlet().and_then(|outlet| outlet.fault(device.id()));
         if let Some((problem, hint)) = fault {
@@ -143,7 +142,7 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
 
 /// Returns a hint that lets the first of two hosts win a fence race. The delay names that host, since one device may fence both.
 fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<Hint> {
-    let first = cib.configured_nodes().find(|node| node.node_type() == "member")?.uname();
+    let first = cib.host_names().next()?;
     let own = devices.iter().filter(|device| device.may_target(first));
     let id = own.min_by_key(|device| device.delay_ms(first))?.id();
     Some(

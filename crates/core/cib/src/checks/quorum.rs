@@ -12,7 +12,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
 /// Checks `no-quorum-policy`.
 fn policy(checker: &mut Checker<'_>) {
     let cib = checker.cib;
-    let hosts = cib.configured_nodes().filter(|node| node.node_type() == "member").count();
+    let hosts = cib.host_names().count();
     let fences = cib.property_boolean("stonith-enabled");
     let Some(element) = checker.property_element("no-quorum-policy") else { return };
     let shown = cib.property("no-quorum-policy").unwrap_or("stop");
@@ -47,8 +47,7 @@ fn policy(checker: &mut Checker<'_>) {
 /// Checks for a fence race: two hosts that fence each other at once both go down, unless one has a delay.
 pub(super) fn double_shoot(checker: &mut Checker<'_>) {
     let cib = checker.cib;
-    let hosts: Vec<&str> =
-        cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname()).collect();
+    let hosts: Vec<&str> = cib.host_names().collect();
     let [first, second] = hosts[..] else { return };
     if !cib.property_boolean("stonith-enabled") || cib.property_duration_ms("priority-fencing-delay") > 0 {
         return;

@@ -9,6 +9,9 @@ use crate::xml::Element;
 
 /// The agent that represents a host's own watchdog.
 pub const WATCHDOG_AGENT: &str = "fence_watchdog";
+/// The ID of a property set that the scheduler and older hosts ignore, and the name of its only property. That holds the
+/// `stonith-watchdog-timeout` from before `hafen fence disarm`.
+pub const DISARM_RECORD: &str = "hafen-disarmed";
 
 /// The valid indexes of fencing levels.
 pub const LEVELS: std::ops::RangeInclusive<u32> = 1..=9;
@@ -248,8 +251,14 @@ impl Cib {
     /// Whether the cluster relies on a lost host's watchdog. That requires more than half of the configured hosts to remain
     /// without the lost one, which is never true of two hosts, even with a quorum device.
     pub fn counts_on_watchdog(&self) -> bool {
-        let hosts = self.configured_nodes().filter(|node| node.node_type() == "member").count();
+        let hosts = self.host_names().count();
         self.property_timeout_ms("stonith-watchdog-timeout") > 0 && hosts != 2
+    }
+
+    /// The `stonith-watchdog-timeout` from before `hafen fence disarm`, while the watchdogs are disarmed by it.
+    pub fn disarmed_wait_ms(&self) -> Option<u64> {
+        let wait_ms = self.configured_property(DISARM_RECORD).and_then(crate::values::parse_duration_ms);
+        wait_ms.filter(|_| self.property_timeout_ms("stonith-watchdog-timeout") == 0)
     }
 
     /// Whether other hosts can fence a host. A hung host cannot run its own device, so a device that targets it must be allowed

@@ -12,7 +12,8 @@ mod status;
 
 pub use constraints::{Colocation, Constraint, Location, Order, ResourceSet, ResourceSetMember};
 pub use fencing::{
-    FencingDevice, FencingLevel, LEVELS as FENCING_LEVELS, WATCHDOG_AGENT, delay_base_ms, host_list, host_map,
+    DISARM_RECORD, FencingDevice, FencingLevel, LEVELS as FENCING_LEVELS, WATCHDOG_AGENT, delay_base_ms,
+    host_list, host_map,
 };
 pub use lease::{LEASE_AGENT, LEASE_DEVICE, LeaseActivation};
 pub use nodes::Node;

@@ -55,6 +55,11 @@ impl Cib {
         self.nodes().into_iter().flat_map(|nodes| nodes.children_named("node")).map(Node)
     }
 
+    /// The names of the configured hosts. Remote nodes are no hosts.
+    pub fn host_names(&self) -> impl Iterator<Item = &str> {
+        self.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname())
+    }
+
     pub fn configured_node(&self, uname: &str) -> Option<Node<'_>> {
         self.configured_nodes().find(|node| node.uname() == uname)
     }

@@ -16,11 +16,6 @@ use crate::{PoolKind, Site};
 pub(crate) const MARK: &str = "from the site file";
 const FILESYSTEM: &str = "ocf:heartbeat:Filesystem";
 
-/// Returns the cluster's hosts. Remote nodes are no part of a site.
-pub(crate) fn hosts_of(cib: &Cib) -> impl Iterator<Item = &str> {
-    cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname())
-}
-
 fn top(resource: Resource<'_>) -> Resource<'_> {
     std::iter::successors(Some(resource), |one| one.parent()).last().unwrap_or(resource)
 }
@@ -52,7 +47,7 @@ fn add(cib: &mut Cib, id: &str, agent: &str, on_fail: &str, base: Option<&str>) 
             "order {id}-after-{base} Mandatory: {base} {id}-clone\ncolocation {id}-with-{base} inf: {id}-clone {base}\n"
         );
     }
-    for host in hosts_of(cib).filter(|_| !cib.property_boolean("symmetric-cluster")) {
+    for host in cib.host_names().filter(|_| !cib.property_boolean("symmetric-cluster")) {
         text += &format!("location {id}-on-{host} {id}-clone 0: {host}\n");
     }
     statements(cib, &text)?;

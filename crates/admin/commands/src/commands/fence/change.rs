@@ -120,7 +120,7 @@ pub(super) fn remove(id: &str, force: bool, connection: &ConnectionOptions) -> a
 fn removal(cib: &Cib, id: &str, force: bool) -> anyhow::Result<Vec<Edit>> {
     let device = device(cib, id)?;
     let others = || cib.fencing_devices().filter(|other| other.id() != id && other.is_enabled());
-    let members = cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname());
+    let members = cib.host_names();
     let bare: Vec<&str> = members
         .filter(|host| device.may_target(host) && !others().any(|other| other.may_target(host)))
         .collect();
