@@ -18,7 +18,7 @@ use hafen_client::Waiting;
 
 use crate::{Cluster, Failure, names};
 
-pub use disarm::{Disarmed, disarmed_wait_ms};
+pub use disarm::Disarmed;
 pub use disk::{
     AddDiskLink, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk, InspectLeaseDisk, RemoveDiskLink,
 };
@@ -41,15 +41,11 @@ fn refusal(text: impl Into<String>) -> Failure {
     Failure::Machine(text.into())
 }
 
-fn hosts_of(cib: &Cib) -> impl Iterator<Item = &str> {
-    cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname())
-}
-
 /// Returns the hosts that no enabled fence device targets.
 #[must_use]
 pub fn without_device(cib: &Cib) -> Vec<&str> {
     let devices = || cib.fencing_devices().filter(|device| device.is_enabled() && !device.is_watchdog());
-    hosts_of(cib).filter(|host| !devices().any(|device| device.may_target(host))).collect()
+    cib.host_names().filter(|host| !devices().any(|device| device.may_target(host))).collect()
 }
 
 impl Cluster {

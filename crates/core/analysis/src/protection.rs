@@ -184,19 +184,24 @@ impl GapFinder<'_> {
         if properties.maintenance {
             // Hosts that were stopped for an upgrade count as lost.
             let lost = self.hosts_that_are_lost();
-            let end = Fix::set_property("maintenance-mode", "false");
+            let advice = |end: &dyn fmt::Display| match lost.is_empty() {
+                true => format!("End it with {end}"),
+                false => format!(
+                    "First start Corosync and hafen on {} again: when the mode ends, hosts that are away are fenced. \
+                     Then end it with {end}",
+                    names(&lost)
+                ),
+            };
+            // The property alone would leave the watchdogs disarmed.
+            let hint = match self.cib.disarmed_wait_ms() {
+                Some(_) => Hint::from(advice(&"`hafen fence arm`")),
+                None => Fix::set_property("maintenance-mode", "false").hint(|end| advice(end)),
+            };
             gaps.add(
                 GapSeverity::Off,
                 vec!["maintenance-mode".to_owned()],
                 "maintenance mode is on: the cluster monitors nothing, and what fails or loses its host stays down",
-                end.hint(|end| match lost.is_empty() {
-                    true => format!("End it with {end}"),
-                    false => format!(
-                        "First start Corosync and hafen on {} again: when the mode ends, hosts that are away are fenced. Then end it \
-                         with {end}",
-                        names(&lost)
-),
-}),
+                hint,
             );
         }
         if self.cluster.shuts_down() {

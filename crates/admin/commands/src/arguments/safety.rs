@@ -102,9 +102,14 @@ pub(crate) enum FenceCommand {
     },
     /// Prepare work on the network: begin maintenance mode, and disarm the watchdogs
     ///
-    /// VMs keep running when the hosts lose each other. None is recovered until `hafen fence arm`.
+    /// VMs keep running when the hosts lose each other. None is recovered until `hafen fence arm`. Refuses in a cluster with a DLM,
+    /// which has such hosts fenced.
     #[command(after_help = "Example:\n  hafen fence disarm")]
-    Disarm,
+    Disarm {
+        /// Disarm also in a cluster with a DLM
+        #[arg(long)]
+        force: bool,
+    },
     /// Arm the watchdogs again, and end maintenance mode. All hosts must be back
     #[command(after_help = "Example:\n  hafen fence arm")]
     Arm {

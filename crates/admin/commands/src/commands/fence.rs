@@ -46,7 +46,7 @@ pub(super) fn run(command: FenceCommand, connection: &ConnectionOptions) -> anyh
         FenceCommand::Add(options) => add::run(&options, connection)?,
         FenceCommand::Change(options) => change::change(&options, connection)?,
         FenceCommand::Remove { device, force } => change::remove(&device, force, connection)?,
-        FenceCommand::Disarm => self_fencing::disarm(connection)?,
+        FenceCommand::Disarm { force } => self_fencing::disarm(force, connection)?,
         FenceCommand::Arm { assume_yes } => self_fencing::arm(assume_yes.yes, connection)?,
         FenceCommand::Forget { target, .. } => forget(target, connection)?,
     }

@@ -3,17 +3,16 @@
 //! A host that is away keeps its VMs while its watchdog is disarmed. If the cluster relied on that watchdog again, it would start
 //! them twice. So arming needs all hosts, and maintenance mode ends only after it.
 
-use hafen_cib::values::parse_duration_ms;
+use hafen_cib::views::DISARM_RECORD as RECORD;
 use hafen_cib::{Cib, Element, PairIds};
 
 use super::watchdog::{ARMING_TIMEOUT, WAIT};
 use super::{InspectWatchdogs, WatchdogOptions, WatchdogSetup, refusal};
 use crate::{Cluster, Failure};
 
-/// The ID of a property set that the scheduler and older hosts ignore, and the name of its only property. That holds the earlier
-/// `stonith-watchdog-timeout`.
-const RECORD: &str = "hafen-disarmed";
 const MAINTENANCE: &str = "maintenance-mode";
+const DLM_FENCES: &str = "the DLM has hosts fenced that lose each other, also in maintenance mode. \
+                          If all links will be down, use `hafen shutdown --all` instead";
 
 /// The result of [`Cluster::disarm`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,12 +21,6 @@ pub struct Disarmed {
     pub had_watchdogs: bool,
     /// The ways in which a host can still be reset or fenced.
     pub warnings: Vec<&'static str>,
-}
-
-/// Returns the `stonith-watchdog-timeout` from before [`Cluster::disarm`], while the watchdogs are disarmed by it.
-#[must_use]
-pub fn disarmed_wait_ms(cib: &Cib) -> Option<u64> {
-    cib.configured_property(RECORD).and_then(parse_duration_ms).filter(|_| cib.property_timeout_ms(WAIT) == 0)
 }
 
 pub(super) fn forget_disarming(cib: &mut Cib) {
@@ -49,24 +42,36 @@ fn disarm(cib: &mut Cib) {
     }
 }
 
+fn has_dlm(cib: &Cib) -> bool {
+    cib.primitives().any(|one| matches!(one.agent_type(), "dlm" | "controld"))
+}
+
 fn warnings(cib: &Cib) -> Vec<&'static str> {
-    let has_dlm = cib.primitives().any(|one| matches!(one.agent_type(), "dlm" | "controld"));
-    let dlm = "the DLM has hosts fenced that lose each other, also in maintenance mode. \
-               If all links will be down, use `hafen shutdown --all` instead";
     let lease = "the lease still resets a host that loses both the lease disk and the other hosts";
-    has_dlm.then_some(dlm).into_iter().chain(cib.has_lease().then_some(lease)).collect()
+    has_dlm(cib).then_some(DLM_FENCES).into_iter().chain(cib.has_lease().then_some(lease)).collect()
+}
+
+fn refuse_with_dlm(cib: &Cib) -> Result<(), Failure> {
+    match has_dlm(cib) {
+        true => Err(refusal(format!("{DLM_FENCES}. If one link stays up, add --force"))),
+        false => Ok(()),
+    }
 }
 
 impl Cluster {
-    /// Begins maintenance mode and disarms the watchdogs, in one change. Returns when no host has its watchdog armed.
-    pub fn disarm(&mut self) -> Result<Disarmed, Failure> {
+    /// Begins maintenance mode and disarms the watchdogs, in one change. Returns when no host has its watchdog armed. A cluster
+    /// with a DLM is refused unless `force` is set.
+    pub fn disarm(&mut self, force: bool) -> Result<Disarmed, Failure> {
         let hosts = self.all_hosts()?;
         self.change_unasked(|cib| {
+            if !force {
+                refuse_with_dlm(cib)?;
+            }
             disarm(cib);
             Ok::<_, Failure>(())
         })?;
         let cib = self.cib(false)?;
-        let had_watchdogs = disarmed_wait_ms(&cib).is_some();
+        let had_watchdogs = cib.disarmed_wait_ms().is_some();
         let armed = |cluster: &mut Self| {
             for host in &hosts {
                 if cluster.call(host, &InspectWatchdogs {})?.is_armed {
@@ -87,7 +92,7 @@ impl Cluster {
     /// Arms the watchdogs that [`Self::disarm`] has disarmed. Returns `None` if there are none.
     pub fn rearm(&mut self) -> Result<Option<WatchdogSetup>, Failure> {
         self.all_hosts()?;
-        let is_disarmed = disarmed_wait_ms(&self.cib(false)?).is_some();
+        let is_disarmed = self.cib(false)?.disarmed_wait_ms().is_some();
         is_disarmed.then(|| self.add_watchdog(&WatchdogOptions::default())).transpose()
     }
 
@@ -111,15 +116,15 @@ mod tests {
     fn the_wait_is_kept_through_a_repetition_and_counts_only_while_disarmed() {
         let mut cib = Cib::new();
         disarm(&mut cib);
-        assert_eq!((cib.property_boolean(MAINTENANCE), disarmed_wait_ms(&cib)), (true, None));
+        assert_eq!((cib.property_boolean(MAINTENANCE), cib.disarmed_wait_ms()), (true, None));
         cib.set_property(WAIT, "2min");
         disarm(&mut cib);
         disarm(&mut cib);
-        assert_eq!((cib.property_timeout_ms(WAIT), disarmed_wait_ms(&cib)), (0, Some(120_000)));
+        assert_eq!((cib.property_timeout_ms(WAIT), cib.disarmed_wait_ms()), (0, Some(120_000)));
         cib.set_property(WAIT, "40s");
-        assert_eq!(disarmed_wait_ms(&cib), None);
+        assert_eq!(cib.disarmed_wait_ms(), None);
         disarm(&mut cib);
-        assert_eq!(disarmed_wait_ms(&cib), Some(40_000));
+        assert_eq!(cib.disarmed_wait_ms(), Some(40_000));
         forget_disarming(&mut cib);
         assert!(!cib.to_xml().contains(RECORD) && cib.property_boolean(MAINTENANCE));
     }
@@ -129,7 +134,8 @@ mod tests {
         let xml = r#"<cib><configuration><crm_config/><resources><clone id="c">
             <primitive id="dlm" class="ocf" provider="hafen" type="dlm"/></clone></resources></configuration></cib>"#;
         let mut cib = Cib::parse(xml).expect("a CIB");
-        assert!(warnings(&Cib::new()).is_empty());
+        assert!(warnings(&Cib::new()).is_empty() && refuse_with_dlm(&Cib::new()).is_ok());
+        assert!(refuse_with_dlm(&cib).is_err_and(|refusal| refusal.to_string().contains("--force")));
         assert!(matches!(warnings(&cib)[..], [dlm] if dlm.contains("DLM")));
         cib.set_property("lease-disk", "/dev/mapper/lease");
         cib.set_property("lease-secret", "secret");

@@ -5,7 +5,7 @@ use hafen_cib::Cib;
 use hafen_cib::views::FencingDevice;
 use serde::Serialize;
 
-use super::{LeaseFacts, hosts_of};
+use super::LeaseFacts;
 use crate::selftest::measured::{self, Measurement};
 
 /// Parts of the names of agents for management cards, which lose power with their hosts.
@@ -128,7 +128,7 @@ fn seconds(ms: u64) -> u64 {
 #[must_use]
 pub fn outages(cib: &Cib, ring: RingFacts, lease: LeaseFacts, fencings: &[FenceRecord]) -> Vec<Outage> {
     let measurements = measured::read(cib, ring.detection_ms);
-    let judge = Judge { cib, ring, lease, fencings, measurements, hosts: hosts_of(cib).count() };
+    let judge = Judge { cib, ring, lease, fencings, measurements, hosts: cib.host_names().count() };
     if judge.hosts < 2 || !cib.property_boolean("stonith-enabled") {
         return Vec::new();
     }
@@ -212,7 +212,8 @@ impl Judge<'_> {
 
     /// The slowest proof of any host.
     fn proof(&self, answering: Answering) -> Option<Proof> {
-        hosts_of(self.cib)
+        self.cib
+            .host_names()
             .map(|host| self.proof_of(host, answering))
             .collect::<Option<Vec<_>>>()?
             .into_iter()

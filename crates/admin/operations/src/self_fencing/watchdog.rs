@@ -9,8 +9,8 @@ use hafen_cib::Cib;
 use hafen_cib::checks::watchdog_resets_after_ms;
 use serde::{Deserialize, Serialize};
 
-use super::disarm::{disarmed_wait_ms, forget_disarming};
-use super::{hosts_of, refusal, without_device};
+use super::disarm::forget_disarming;
+use super::{refusal, without_device};
 use crate::{Cluster, Failure, GetDetectionTimes, names};
 
 pub(super) const WAIT: &str = "stonith-watchdog-timeout";
@@ -170,7 +170,7 @@ fn slowest_reset_ms(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u6
 fn wait_seconds(cib: &Cib, watchdogs: &[ChosenWatchdog], quorum_known_ms: u64) -> u64 {
     let needed_ms = slowest_reset_ms(cib, watchdogs, quorum_known_ms);
     let present_ms =
-        disarmed_wait_ms(cib).unwrap_or(u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0));
+        cib.disarmed_wait_ms().unwrap_or(u64::try_from(cib.property_timeout_ms(WAIT)).unwrap_or(0));
     needed_ms.saturating_mul(4).div_ceil(3_000).max(present_ms.div_ceil(1000))
 }
 
@@ -187,7 +187,7 @@ pub(super) fn raise_wait(cib: &mut Cib, watchdogs: &[ChosenWatchdog], quorum_kno
 
 /// Refuses watchdogs as the only fencing of fewer than three hosts.
 fn must_have_majority(cib: &Cib) -> Result<(), Failure> {
-    if hosts_of(cib).count() >= HOSTS_MINIMUM || without_device(cib).is_empty() {
+    if cib.host_names().count() >= HOSTS_MINIMUM || without_device(cib).is_empty() {
         return Ok(());
     }
     if let Some(disk) = cib.lease_disk() {
@@ -285,7 +285,7 @@ impl Cluster {
                 "{unarmed}, so watchdog fencing is off. See `journalctl -u hafen` there"
             )));
         }
-        if disarmed_wait_ms(&before).is_some() {
+        if before.disarmed_wait_ms().is_some() {
             self.change_unasked(|cib| {
                 forget_disarming(cib);
                 Ok::<_, Failure>(())
@@ -316,7 +316,7 @@ impl Cluster {
     /// Disarms the watchdogs. Without `force`, it refuses to leave a host without fencing.
     pub fn remove_watchdog(&mut self, force: bool) -> Result<(), Failure> {
         let cib = self.cib(false)?;
-        if cib.property_timeout_ms(WAIT) == 0 && disarmed_wait_ms(&cib).is_none() {
+        if cib.property_timeout_ms(WAIT) == 0 && cib.disarmed_wait_ms().is_none() {
             let more = if cib.has_lease() {
                 ". The lease keeps them armed until `hafen fence remove disk`"
             } else {

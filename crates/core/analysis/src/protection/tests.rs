@@ -28,6 +28,12 @@ fn a_healthy_cluster_has_no_gap() {
 }
 
 #[test]
+fn disarmed_watchdogs_are_armed_with_the_end_of_maintenance_mode() {
+    let gaps = protection(&with(&[("maintenance-mode", "true"), ("hafen-disarmed", "34s")]), NOW);
+    assert_eq!((gaps[0].fix.as_str(), &gaps[0].remedy), ("End it with `hafen fence arm`", &None));
+}
+
+#[test]
 fn a_lease_protects_once_it_counts() {
     let mut cib = with(&[("lease-disk", "/dev/l"), ("lease-secret", "01")]);
     assert!(cib.delete_id("power"));

@@ -141,6 +141,9 @@ fn finish_with_sbd(lab: &Lab) {
     expect(lab, true, &finish, &["is the lease disk", "Hafen manages the cluster now"]);
 }
 
+/// An armed watchdog resets its host after the detection time and 3 s.
+const OUTAGE: Duration = Duration::from_secs(25);
+
 #[test]
 fn full_disarmed_hosts_keep_their_resources_while_all_links_are_down() {
     if !can_hold_a_lab() {
@@ -157,8 +160,7 @@ fn full_disarmed_hosts_keep_their_resources_while_all_links_are_down() {
     expect(&lab, true, "hafen fence disarm", &["the watchdogs fence no host"]);
     assert!(printed(&lab, "hafen check").contains("hafen fence arm"));
     all.iter().for_each(|host| switch.cut(host, None, None).expect("cut"));
-    // An armed watchdog resets its host after the detection time and 3 s.
-    std::thread::sleep(Duration::from_secs(25));
+    std::thread::sleep(OUTAGE);
     expect(&lab, false, "hafen fence arm", &["this needs all hosts"]);
     switch.heal(None).expect("healed");
     until("the hosts are back", || printed(&lab, "hafen fence arm").ends_with("exit 0"));
@@ -171,6 +173,38 @@ fn full_disarmed_hosts_keep_their_resources_while_all_links_are_down() {
         "{shown}"
     );
     assert!(!shown.contains("disarmed"), "{shown}");
+    assert!(all.iter().all(|host| boot(&lab, host).contains("first")), "a host was reset");
+    assert!(!printed(&lab, "hafen events").contains("stop r1"));
+
+    // The same outage resets an armed host, also in maintenance mode.
+    does(&lab, "host1", "hafen crm_attribute -n maintenance-mode -v true");
+    let inits = || all.map(|host| lab.power().init_of(host).ok());
+    let before = inits();
+    all.iter().for_each(|host| switch.cut(host, None, None).expect("cut"));
+    std::thread::sleep(OUTAGE);
+    assert_ne!(inits(), before);
+}
+
+#[test]
+fn full_disarmed_hosts_with_a_lease_keep_their_resources_while_all_links_are_down() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, with_san(3));
+    let (all, switch) = (["host1", "host2", "host3"], lab.frame_switch().expect("a switch"));
+    await_status(&lab, 3, "Nothing to do");
+    does(&lab, "host1", &format!("hafen fence add disk {DISK}"));
+    all.iter().for_each(|host| drop(does(&lab, host, "touch /run/first-boot")));
+
+    expect(&lab, true, "hafen fence disarm", &["loses both the lease disk and the other hosts"]);
+    all.iter().for_each(|host| switch.cut(host, None, None).expect("cut"));
+    // Twice the default time after which a lease lets another host start the resources.
+    std::thread::sleep(Duration::from_secs(70));
+    switch.heal(None).expect("healed");
+    until("the hosts are back", || printed(&lab, "hafen fence arm").ends_with("exit 0"));
+
+    await_status(&lab, 3, "Nothing to do");
     assert!(all.iter().all(|host| boot(&lab, host).contains("first")), "a host was reset");
     assert!(!printed(&lab, "hafen events").contains("stop r1"));
 }

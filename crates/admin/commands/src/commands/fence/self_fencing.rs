@@ -177,8 +177,8 @@ pub(super) fn remove(cluster: &mut Cluster, what: &str, force: bool) -> anyhow::
     Ok(())
 }
 
-pub(super) fn disarm(connection: &ConnectionOptions) -> anyhow::Result<()> {
-    let disarmed = cluster_of(target::connect(connection)?, "fence disarm").disarm()?;
+pub(super) fn disarm(force: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
+    let disarmed = cluster_of(target::connect(connection)?, "fence disarm").disarm(force)?;
     let watchdogs = if disarmed.had_watchdogs { ", and the watchdogs fence no host" } else { "" };
     outln!("Maintenance mode is on{watchdogs}. No VM is recovered until you run `hafen fence arm`.");
     disarmed.warnings.into_iter().for_each(|text| warn(format!("{text}.")));
