@@ -349,7 +349,7 @@ impl AgentResult {
 
 impl Operation {
     /// The exit code that the transition key (`ACTION:TRANSITION:RC:UUID`) names.
-    fn expected_rc(&self) -> Option<OcfExitCode> {
+    pub(crate) fn expected_rc(&self) -> Option<OcfExitCode> {
         self.transition_key.split(':').nth(2)?.parse().ok().map(OcfExitCode)
     }
 }

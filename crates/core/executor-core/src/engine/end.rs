@@ -21,12 +21,22 @@ fn is_change(last: &End, end: &End) -> bool {
 }
 
 /// Whether a recurring operation runs again before its result counts. Hafen's monitors answer before their timeout, unless the
-/// host is too busy to run them, so one timeout is no reason to stop a VM or to fence the host. The first run is not repeated,
-/// because a transition waits for it.
+/// host is too busy to run them, so one timeout is no reason to stop a VM or to fence the host.
 fn needs_second_run(operation: &Operation, last: Option<&End>, end: &End) -> bool {
     end.op_status == OpStatus::Timeout
         && operation.agent.is_own_and_local()
-        && last.is_some_and(|last| last.op_status != OpStatus::Timeout)
+        && last.map_or_else(|| may_pass_as_degraded(operation), |last| last.op_status != OpStatus::Timeout)
+}
+
+/// Whether the first run of a monitor can be reported by [`as_degraded`]. That result would also claim a role.
+fn may_pass_as_degraded(operation: &Operation) -> bool {
+    operation.expected_rc() == Some(OcfExitCode::OK) && !operation.meta.contains_key("promoted_max")
+}
+
+/// Returns the result for a first run that is repeated. A transition waits for it, and cannot wait for the second run.
+fn as_degraded(end: End) -> End {
+    let exit_reason = Some("the first monitor timed out, and runs again".to_owned());
+    End { rc: OcfExitCode::DEGRADED, op_status: OpStatus::Done, exit_reason, ..end }
 }
 
 impl Engine {
@@ -97,7 +107,7 @@ impl Engine {
         call_id: u64,
         queue_time_ms: u64,
         operation: Operation,
-        end: End,
+        mut end: End,
     ) {
         let last = self.state.history.get(&operation.key()).and_then(|history| history.last.as_ref());
         let last = last.filter(|last| last.call_id == call_id).map(|last| &last.end);
@@ -106,7 +116,11 @@ impl Engine {
         let resource = self.resources.get_mut(&operation.resource);
         if let Some(recurring) = resource.and_then(|resource| resource.recurring.get_mut(&key)) {
             recurring.is_repeating = !recurring.is_repeating && needs_second_run(&operation, last, &end);
-            changed &= !recurring.is_repeating;
+            match last {
+                _ if !recurring.is_repeating => {}
+                Some(_) => changed = false,
+                None => end = as_degraded(end),
+            }
             let pause_ms = if recurring.is_repeating { 0 } else { operation.interval_ms };
             recurring.due_ms = recurring.due_ms.min(now.monotonic_ms.saturating_add(pause_ms));
         }
