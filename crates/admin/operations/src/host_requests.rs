@@ -18,6 +18,8 @@ hafen_rpc::calls! {
     "host.events" => ListEvents {} -> Vec<Event>;
     /// Returns the input of a transition that this host has planned.
     "host.transition-input" => GetTransitionInput { number: u64 } -> String;
+    /// Runs `crm_report` with these further arguments. Returns this host's files as a tar archive, all of which is text.
+    "host.collect-report" => CollectReport { arguments: Vec<String> } -> String;
     /// Issues a token for one new host, as `hafen token` does.
     "host.create-join-token" => CreateJoinToken { lifetime_seconds: u64 } -> JoinCommand;
     /// Returns the output of `hafen site init`.

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
 use hafen_api::StatusReport;
+use hafen_operations::{Cluster, CollectReport};
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 use regex_lite::Regex;
@@ -41,7 +42,7 @@ const SPEC: CommandSpec = CommandSpec {
         valued('L', "log-patterns", "REGEX", "Log lines to list as problems (default: CRIT: and ERROR:)"),
         flag('S', "single-node", "Collect from this node only"),
         valued('u', "user", "USER", "User to log in as on other nodes (default: root)"),
-        valued('e', "rsh", "COMMAND", "Command for remote login (default: ssh -T)"),
+        valued('e', "rsh", "COMMAND", "Command for remote login (default: the daemons, or else ssh -T)"),
         flag('d', "as-directory", "Create a directory, not an archive"),
         valued(DEST, "dest", "NAME", "Name of the archive, same as the argument NAME"),
         flag(SOS, "sos-mode", "For sosreport: create a directory, from this node only"),
@@ -189,20 +190,46 @@ fn others(given: &ParsedArgs, me: &str) -> Vec<String> {
     all.into_iter().filter(is_name).collect()
 }
 
-/// Fetches another host's files by remote login. The error text includes a workaround.
+/// Returns the arguments with which another host collects the same as this one.
+fn arguments(given: &ParsedArgs, span: &Span) -> Vec<String> {
+    let times = [('f', span.from), ('t', span.to)].map(|(letter, time)| (letter, format!("@{time}")));
+    let others =
+        ['p', 'L', 'l'].map(|letter| values(given, letter).map(move |value| (letter, value.to_owned())));
+    let pairs = times.into_iter().chain(others.into_iter().flatten());
+    let words = pairs.flat_map(|(letter, value)| [format!("-{letter}"), value]);
+    words.chain(given.has('M').then(|| "-M".to_owned())).collect()
+}
+
+/// Fetches another host's files through its daemon. A login is the fallback, unless the user has asked for one.
 fn from_host(given: &ParsedArgs, span: &Span, masks: &Masks, host: &str) -> Result<Vec<File>, String> {
+    let arguments = arguments(given, span);
+    if given.has('e') || given.has('u') {
+        return by_login(given, &arguments, masks, host);
+    }
+    let by_daemon = || {
+        let mut cluster = Cluster::of_daemon(output::connect().map_err(|error| error.to_string())?);
+        let archive = cluster.call(host, &CollectReport { arguments: arguments.clone() });
+        let archive = archive.map_err(|failure| failure.to_string())?;
+        pack::receive(archive.as_bytes(), masks).map_err(|error| error.to_string())
+    };
+    by_daemon().or_else(|first| {
+        by_login(given, &arguments, masks, host)
+            .map_err(|second| format!("{second}. Its daemon sent no report: {first}"))
+    })
+}
+
+/// Fetches another host's files by remote login. The error text includes a workaround.
+fn by_login(
+    given: &ParsedArgs,
+    arguments: &[String],
+    masks: &Masks,
+    host: &str,
+) -> Result<Vec<File>, String> {
     let shell: Vec<&str> =
         given.value(&['e']).unwrap_or("ssh -T -o BatchMode=yes").split_whitespace().collect();
     let [program, words @ ..] = shell.as_slice() else { return Err("-e needs a command".to_owned()) };
-    let mut line = format!("crm_report --collect -S -f @{} -t @{}", span.from, span.to);
-    for (letter, value) in
-        ['p', 'L', 'l'].iter().flat_map(|letter| values(given, *letter).map(move |value| (letter, value)))
-    {
-        line += &format!(" -{letter} '{}'", value.replace('\'', r"'\''"));
-    }
-    if given.has('M') {
-        line += " -M";
-    }
+    let quoted = shlex::try_join(arguments.iter().map(String::as_str)).map_err(|error| error.to_string())?;
+    let line = format!("crm_report --collect -S {quoted}");
     let mut command = Command::new(program);
     command.args(words).args(["-l", given.value(&['u']).unwrap_or("root"), host, &line]);
     let advice = format!("run `hafen crm_report -S` on {host}, or give another login command with -e");

@@ -1,6 +1,7 @@
 //! Handles requests about the host itself, for clients that are not root on it.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use hafen_api::{Event, Reply, Request};
 use hafen_check::{RunCheck, detection};
@@ -56,6 +57,11 @@ pub(crate) fn add_to(methods: &mut Methods) {
     methods.add(|call::CreateJoinToken { lifetime_seconds }| {
         let (token, command) = to_reply(hafen_membership::init::token(&own_host()?, lifetime_seconds))?;
         Ok(call::JoinCommand { command, expires: token.expires })
+    });
+    methods.add(|call::CollectReport { arguments }| {
+        let mut command = Command::new("/proc/self/exe");
+        command.args(["crm_report", "--collect", "-S"]).args(arguments);
+        hafen_hypervisor::program::run(&mut command, crate::deadline())
     });
     methods.add(|_: GetSiteOverview| to_reply(hafen_site_apply::overview(&own_host()?)));
     methods.add(|_: call::InitSite| own_host().and_then(|_| to_reply(background_apply::init())));

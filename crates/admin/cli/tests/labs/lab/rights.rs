@@ -123,7 +123,7 @@ fn secrets_are_in_no_log_and_in_no_report() {
 /// Checks that `crm_report` collects the expected files from both hosts, and no secret.
 fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     let hafen = |line: &str| sh(&format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""));
-    // `crm_report` reaches other hosts through a remote shell. This fake one runs the command on the local host.
+    // This fake remote shell runs the command on the local host.
     let rsh = "printf '#!/bin/sh\\n[ \"$1 $2 $3\" = \"-l root OTHER\" ] || exit 9\\nexec sh -c \"EXE $4\"\\n' >/run/rsh; chmod 755 /run/rsh";
     sh(&rsh.replace("EXE", EXECUTABLE).replace("OTHER", other));
     sh("printf 'ERROR: password=Vogelbeere\\npin: Schlehe\\n' >/run/own.log");
@@ -150,6 +150,10 @@ fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
     assert_eq!(sh("grep -rl -e Vogelbeere -e Schlehe /run/trouble"), "");
     assert_ne!(sh("grep -l 'name=\"passwd\" value=\"\\*\\*\\*\\*\\*\\*\"' /run/trouble/host2/cib.xml"), "");
     assert!(sh("cat /run/trouble/host1/analysis.txt").contains("ERROR: password=******"));
+    let output = hafen("crm_report -f 0:00 -M -d -p 'it.s' /run/direct");
+    assert!(!output.contains("ERROR") && output.ends_with("[0]"), "{output}");
+    assert!(sh(&format!("cat /run/direct/{other}/events.txt")).contains(other));
+    assert_ne!(sh(&format!("grep -lF 'value=\"******\"' /run/direct/{other}/cib.xml")), "");
     // If the other host is unreachable, the report still covers this host and names the missing one.
     let output = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
     assert!(
