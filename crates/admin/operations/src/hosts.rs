@@ -1,9 +1,9 @@
-//! Operations on hosts: standby, maintenance mode, transient attributes and shutdown.
+//! Operations on hosts: standby, cordon, maintenance mode, transient attributes and shutdown.
 
 use hafen_api::{AttributeMode, Edit, ErrorCode, Request};
 use hafen_cib::values::parse_boolean;
 use hafen_cib::{Cib, Element};
-use hafen_scheduler::bundles;
+use hafen_scheduler::{CORDONED, bundles};
 
 use crate::{Cluster, Failure};
 
@@ -18,6 +18,10 @@ pub enum HostMode {
     Maintenance,
     /// Ends maintenance mode.
     Ready,
+    /// The host keeps its resources, and gets others only by a move or as the last resort.
+    Cordon,
+    /// Ends a cordon.
+    Uncordon,
 }
 
 impl HostMode {
@@ -27,12 +31,14 @@ impl HostMode {
             Self::Online => ("standby", "off"),
             Self::Maintenance => ("maintenance", "true"),
             Self::Ready => ("maintenance", "off"),
+            Self::Cordon => (CORDONED, "true"),
+            Self::Uncordon => (CORDONED, "false"),
         }
     }
 
-    /// Whether this ends standby or maintenance mode.
+    /// Whether this ends another mode.
     fn is_end(self) -> bool {
-        matches!(self, Self::Online | Self::Ready)
+        matches!(self, Self::Online | Self::Ready | Self::Uncordon)
     }
 }
 
@@ -73,6 +79,14 @@ fn transient<'a>(cib: &'a Cib, host: &'a str, name: &'a str) -> impl Iterator<It
     let attributes = states.filter_map(|state| state.child("transient_attributes"));
     let pairs = attributes.flat_map(Element::descendants);
     pairs.filter(move |pair| pair.name() == "nvpair" && pair.attribute("name") == Some(name))
+}
+
+/// Returns the names of the cordoned hosts.
+pub fn cordoned_hosts(cib: &Cib) -> impl Iterator<Item = &str> {
+    let cordoned = cib
+        .configured_nodes()
+        .filter(|node| node.attributes().get(CORDONED).and_then(parse_boolean) == Some(true));
+    cordoned.map(|node| node.uname())
 }
 
 /// Returns the modes that end a host's current standby and maintenance mode.

@@ -89,11 +89,12 @@ pub use harmful_changes::HarmfulChange;
 pub use health_settings::without_storage_reaction;
 pub use history::{ChangedObject, PastChange};
 pub use host_requests::{
-    ApplyHostFix, BeginSiteApply, CreateJoinToken, DetectionTimes, GetDetectionTimes, GetSiteApplyOutput,
-    GetTransitionInput, HasOwnSetup, HostFix, InitSite, JoinCommand, ListAccounts, ListEvents, PlanEffect,
-    PlanHostFix, PlanSite, PlanStep, PlanSummary, PrintedOutput, SitePlan, SiteRequest,
+    ApplyHostFix, BeginSiteApply, CollectReport, CreateJoinToken, DetectionTimes, GetDetectionTimes,
+    GetSiteApplyOutput, GetTransitionInput, HasOwnSetup, HostFix, InitSite, JoinCommand, ListAccounts,
+    ListEvents, PlanEffect, PlanHostFix, PlanSite, PlanStep, PlanSummary, PrintedOutput, SitePlan,
+    SiteRequest,
 };
-pub use hosts::{HostMode, POWER_OFF, TransientChange, known as known_host};
+pub use hosts::{HostMode, POWER_OFF, TransientChange, cordoned_hosts, known as known_host};
 pub use move_preview::{MoveEffects, MoveMethod, MovePreview, StrandedResources};
 pub use moves::{Move, MoveOptions, clear_moves};
 pub use pitfalls::{

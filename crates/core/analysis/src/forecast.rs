@@ -320,6 +320,7 @@ fn in_words(entry: &Entry) -> &'static str {
         ScoreReason::Health => "the host is not healthy",
         ScoreReason::StorageUnreadable => "the host cannot read its storage, or has no lease",
         ScoreReason::NotAvoided => "other hosts have trouble with their network or storage",
+        ScoreReason::Cordoned => "the host is cordoned",
         ScoreReason::NoRestart => "it can run there without a restart",
         ScoreReason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
         ScoreReason::Capacity => "not enough capacity left",

@@ -60,6 +60,8 @@ pub enum ScoreReason {
     StorageUnreadable,
     /// The VM avoids other nodes, whose network or storage fails.
     NotAvoided,
+    /// The node is cordoned, and the resource has another place.
+    Cordoned,
     /// `resource-discovery=exclusive` names other nodes.
     ExclusiveDiscovery,
     /// The resource was removed from the configuration.
@@ -173,6 +175,7 @@ pub(crate) enum Cause {
     NoRestart,
     StorageUnreadable,
     NotAvoided,
+    Cordoned,
     ExclusiveDiscovery,
     Orphan,
     MultiplyActive,
@@ -370,6 +373,7 @@ impl Cluster<'_> {
             Cause::ShutdownLock => ("shutdown-lock", ScoreReason::ShutdownLock),
             Cause::NoRestart => ("", ScoreReason::NoRestart),
             Cause::StorageUnreadable => ("", ScoreReason::StorageUnreadable),
+            Cause::Cordoned => ("", ScoreReason::Cordoned),
             Cause::NotAvoided => ("", ScoreReason::NotAvoided),
             Cause::ExclusiveDiscovery => ("resource-discovery", ScoreReason::ExclusiveDiscovery),
             Cause::Orphan => ("stop-orphan-resources", ScoreReason::Orphan),

@@ -45,6 +45,7 @@ mod state;
 mod transition;
 
 pub use actions::parameters_digest;
+pub use assign::cordon::CORDONED;
 pub use date::readable;
 pub use fencing::{FencingFacts, fencing_facts};
 pub use hash_order::hash_order;

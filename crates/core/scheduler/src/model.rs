@@ -206,6 +206,7 @@ pub struct Assignment {
     pub score_rows: Vec<ScoreRow>,
     pub(crate) want_scores: bool,
     pub(crate) want_utilization: bool,
+    pub(crate) has_cordons: bool,
     /// Pool of unused weight tables.
     pub(crate) spare_tables: Vec<Vec<Weight>>,
     /// Cache of each resource's colocations, as dependent and as primary.

@@ -2,8 +2,7 @@
 
 use hafen_cib::Cib;
 use hafen_fix::Fix;
-use hafen_operations::self_fencing::disarmed_wait_ms;
-use hafen_operations::{duplicate_vms, watchdogs_in_maintenance};
+use hafen_operations::{cordoned_hosts, duplicate_vms, watchdogs_in_maintenance};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
 use crate::{CheckResults, Level, Topic, names};
@@ -27,9 +26,13 @@ pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
     if let Some((what, fix)) = watchdogs_in_maintenance(cib) {
         lines.warning(Topic::Watchdog, what, fix);
     }
-    if disarmed_wait_ms(cib).is_some() {
+    if cib.disarmed_wait_ms().is_some() {
         let what = "the watchdogs are disarmed, and fence no host";
         lines.warning(Topic::Watchdog, what, "When the work is done, run `hafen fence arm`");
+    }
+    for host in cordoned_hosts(cib) {
+        let what = format!("{host} is cordoned, and gets VMs only by a move or as the last resort");
+        lines.warning(Topic::Vms, what, format!("When you trust it again, run `hafen node uncordon {host}`"));
     }
 }
 
@@ -70,6 +73,17 @@ mod tests {
         assert!(levels(&cib).is_empty());
         cib.set_property("maintenance-mode", "true");
         assert_eq!(levels(&cib), [Level::Warning]);
+    }
+
+    #[test]
+    fn a_cordon_is_reported_until_it_has_ended() {
+        for (value, expected) in [("true", 1), ("false", 0)] {
+            let xml = format!(
+                r#"<cib><configuration><nodes><node id="1" uname="a"><instance_attributes id="i">
+                <nvpair id="c" name="hafen-cordoned" value="{value}"/></instance_attributes></node></nodes></configuration></cib>"#
+            );
+            assert_eq!(levels(&Cib::parse(&xml).expect("a CIB")).len(), expected);
+        }
     }
 
     #[test]

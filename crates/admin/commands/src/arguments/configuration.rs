@@ -42,6 +42,22 @@ pub(crate) enum NodeCommand {
         #[command(flatten)]
         assume_yes: AssumeYes,
     },
+    /// Keep new VMs off a host, for example to try it after a repair. Its VMs stay
+    ///
+    /// A VM goes there only if you move it there, or if it would otherwise stop or restart. The host may be offline.
+    Cordon {
+        /// Name
+        node: String,
+        #[command(flatten)]
+        assume_yes: AssumeYes,
+    },
+    /// End the cordon of a host
+    Uncordon {
+        /// Name
+        node: String,
+        #[command(flatten)]
+        assume_yes: AssumeYes,
+    },
     /// Put a host in maintenance: its resources are neither monitored nor recovered
     ///
     /// The host itself is still fenced when it is lost, as when its Corosync stops. Stopping `hafen` alone is safe. To update or stop

@@ -19,6 +19,8 @@ pub(super) fn run(command: NodeCommand, connection: &ConnectionOptions) -> anyho
         NodeCommand::Maintenance { node, assume_yes } => {
             ("maintenance", HostMode::Maintenance, node, assume_yes)
         }
+        NodeCommand::Cordon { node, assume_yes } => ("cordon", HostMode::Cordon, node, assume_yes),
+        NodeCommand::Uncordon { node, assume_yes } => ("uncordon", HostMode::Uncordon, node, assume_yes),
         NodeCommand::Ready { node, assume_yes } => ("ready", HostMode::Ready, node, assume_yes),
     };
     let mut client = target::connect(connection)?;
@@ -45,6 +47,10 @@ pub(super) fn run(command: NodeCommand, connection: &ConnectionOptions) -> anyho
         HostMode::Maintenance => {
             outln!("{node} is in maintenance: what runs there is left alone until `hafen node ready {node}`")
         }
+        HostMode::Cordon => outln!(
+            "{node} is cordoned until `hafen node uncordon {node}`. A VM goes there only if you move it, or as the last resort"
+        ),
+        HostMode::Uncordon => outln!("{node} is no longer cordoned"),
         HostMode::Ready => outln!("{node} is no longer in maintenance"),
     }
     Ok(ExitCode::SUCCESS)

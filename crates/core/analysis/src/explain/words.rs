@@ -45,6 +45,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         ScoreReason::FailedStop => "its stop failed there".to_owned(),
         ScoreReason::StorageUnreadable => "the host cannot read its storage, or has no lease".to_owned(),
         ScoreReason::NotAvoided => "other hosts have trouble with their network or storage".to_owned(),
+        ScoreReason::Cordoned => "the host is cordoned".to_owned(),
         ScoreReason::NoRestart => "it can run there without a restart".to_owned(),
         ScoreReason::ShutdownLock => "it is kept for the host that was shut down (shutdown-lock)".to_owned(),
         ScoreReason::ExclusiveDiscovery => "resource-discovery=exclusive names other hosts".to_owned(),

@@ -19,6 +19,7 @@ impl<'a> Cluster<'a> {
         self.apply_exclusive_discovery();
         self.apply_migration_obstacles();
         self.apply_host_corrections();
+        self.find_cordons();
     }
 
     /// Makes a VM prefer the hosts that it can reach without a restart. A negative score for the others would be a ban.

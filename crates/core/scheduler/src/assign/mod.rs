@@ -3,6 +3,7 @@
 mod bundle;
 mod clone;
 mod colocation;
+pub(crate) mod cordon;
 mod criteria;
 mod group;
 pub(crate) mod lists;

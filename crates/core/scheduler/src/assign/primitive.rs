@@ -86,6 +86,7 @@ impl<'a> Cluster<'a> {
         if !self.rsc(resource).placing.provisional {
             return;
         }
+        self.apply_cordons(resource);
         let chosen = self.choose(resource, prefer.or(roomiest));
         self.place(resource, chosen, false, stop_if_fail);
     }

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod cases;
+mod cordon;
 mod cycles;
 mod migration;
 mod parameters;

@@ -69,6 +69,25 @@ pub(crate) fn a_host_that_loses_a_bridge_is_banned_until_it_has_it() -> Option<(
     Some(())
 }
 
+pub(crate) fn a_cordon_keeps_vms_off() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let [first, second] = fixture.tiny("vm1", "--disk 1M");
+    let after = |command: &str| {
+        fixture.run(first, command);
+        fixture.host_of(first, "vm1")
+    };
+    assert_eq!(after(&format!("hafen node cordon {second}")), first);
+    assert_eq!(after(&format!("hafen crm configure location likes vm1 50000: {second}")), first);
+    fixture.expect_output(first, "hafen explain vm1", "the host is cordoned");
+    assert!(fixture.try_run(first, "hafen check").contains(&format!("hafen node uncordon {second}")));
+    assert_eq!(after(&format!("hafen vm migrate vm1 {second} --once --wait")), second);
+    assert_eq!(after(&format!("hafen node drain {second} && hafen node online {second}")), first);
+    assert_eq!(after(&format!("hafen node drain {first} && hafen node online {first}")), second);
+    assert_eq!(after(&format!("hafen node drain {second} && hafen node online {second}")), first);
+    assert_eq!(after(&format!("hafen node uncordon {second} --yes")), second);
+    Some(())
+}
+
 pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
     let fixture = Fixture::cluster(2)?;
     let config = fixture.define(1, |xml| xml.replace("<os>", "<cpu mode='maximum'/><os>"));
