@@ -1,7 +1,8 @@
 //! Makes this host's copies of a pool's volumes again after its disk was replaced.
 //!
 //! A new copy gets empty metadata, so DRBD fills it from the peer and never the other way round. Until then it has a tag: a reused
-//! disk may still hold the metadata of an earlier copy, which DRBD would trust.
+//! disk may still hold the metadata of an earlier copy, which DRBD would trust. Only a volume that was just created gets metadata.
+//! One that has kept its tag through a crash may have been attached by hand since, and hold the only good copy.
 
 use hafen_peer::calls::GetReplicaSize;
 use hafen_system::{Host, HostError};
@@ -44,19 +45,32 @@ impl Group {
 
     /// Activates the LVM volume below a resource. A missing one is created with the size of the peer's.
     pub(super) fn prepare(&self, host: &Host, resource: &str) -> Result<(), HostError> {
-        let (backing, volume) = (self.backing(resource), format!("{}/{resource}", self.name));
-        if backing == Backing::Missing {
-            let call = GetReplicaSize { name: resource.to_owned() };
-            let size = format!("{}b", send(host, &peer(host, resource)?, call, replica_size)?);
-            let plain = ["lvcreate", "--yes", "--zero", "n", "--wipesignatures", "n", "--addtag", UNFINISHED];
-            lvm(&[&plain[..], &["--size", &size, "--name", resource, &self.name]].concat())?;
+        let volume = format!("{}/{resource}", self.name);
+        match self.backing(resource) {
+            Backing::Ready => lvm(&["lvchange", "-ay", &volume]).map(drop),
+            Backing::Missing => self.create(host, resource, &volume),
+            Backing::Unfinished => Err(HostError::state(
+                format!("the creation of the volume {volume} was interrupted"),
+                format!(
+                    "Run `lvremove {volume}` to have it copied from the peer. If you have attached it to DRBD since, run \
+                     `lvchange --deltag {UNFINISHED} {volume}` instead"
+                ),
+            )),
         }
-        lvm(&["lvchange", "-ay", &volume])?;
-        if backing != Backing::Ready {
+    }
+
+    fn create(&self, host: &Host, resource: &str, volume: &str) -> Result<(), HostError> {
+        let call = GetReplicaSize { name: resource.to_owned() };
+        let size = format!("{}b", send(host, &peer(host, resource)?, call, replica_size)?);
+        let plain = ["lvcreate", "--yes", "--zero", "n", "--wipesignatures", "n", "--addtag", UNFINISHED];
+        lvm(&[&plain[..], &["--size", &size, "--name", resource, &self.name]].concat())?;
+        let finish = || {
+            lvm(&["lvchange", "-ay", volume])?;
             run(&["create-md", "--force", resource])?;
-            lvm(&["lvchange", "--deltag", UNFINISHED, &volume])?;
-        }
-        Ok(())
+            lvm(&["lvchange", "--deltag", UNFINISHED, volume]).map(drop)
+        };
+        // If the removal fails too, the next start names the volume.
+        finish().inspect_err(|_| drop(lvm(&["lvremove", "--yes", volume])))
     }
 }
 
@@ -74,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_missing_or_tagged_volume_gets_new_metadata() {
+    fn volumes_are_missing_unfinished_or_ready() {
         let listing = format!("  p.a \n  p.ab backup,{UNFINISHED}\n  p.c  {UNFINISHED}-not\n");
         let group = Group { name: "vg".to_owned(), listing };
         assert_eq!(
