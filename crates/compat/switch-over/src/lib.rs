@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod attributes;
+mod definitions;
 mod node_maintenance;
 mod obstacles;
 mod pacemaker;
@@ -155,8 +156,9 @@ pub fn join(host: &Host, options: &join::JoinOptions) -> Result<(), HostError> {
 ///
 /// # Errors
 ///
-/// Hafen is not in maintenance mode, or Pacemaker is not installed.
-pub fn cancel(host: &Host) -> Result<Option<PathBuf>, HostError> {
+/// Hafen is not in maintenance mode, Pacemaker is not installed, or a VM's definition cannot be written from `last`, which is
+/// Hafen's configuration.
+pub fn cancel(host: &Host, last: Option<&Cib>) -> Result<Option<PathBuf>, HostError> {
     let _lock = host.lock()?;
     if interrupted(host, SetupCommand::SwitchOver)?.is_none()
         && let Err(error) = must_have_begun(host)
@@ -180,6 +182,9 @@ pub fn cancel(host: &Host) -> Result<Option<PathBuf>, HostError> {
             "Hafen's daemon still runs: its service did not start it",
             "Stop it with 'hafen pacemakerd -S', then run this command again",
         ));
+    }
+    if let Some((first, last)) = first_configuration(host).ok().zip(last) {
+        definitions::write_back(&host.paths, &first, last)?;
     }
     let kept = leave::put_own_files_aside(host, &[])?;
     sbd::start_again(host)?;

@@ -26,7 +26,7 @@ use crate::target;
 
 /// Interval between checks whether all hosts have probed their resources.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
-/// The daemon's store among the files that a cancel keeps.
+/// The folder of the configuration in the daemon's store.
 const STORE_FOLDER: &str = "cib";
 
 pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
@@ -90,28 +90,13 @@ fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
         hafen_crm_language::show(&cib, &hafen_crm_language::Filter::default())
     };
     let first = hafen_switch_over::first_configuration(host).ok().map(shown);
-    let last = target::connect(connection)
-        .ok()
-        .and_then(|client| Cluster::of_daemon(client).cib(false).ok())
-        .map(shown);
-    let kept = hafen_switch_over::cancel(host)?;
+    let last = first.as_ref().and_then(|_| last_configuration(host, connection));
+    let kept = hafen_switch_over::cancel(host, last.as_ref())?;
     super::setup::close_channel(host);
     outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
     if let Some(folder) = kept {
         outln!("Hafen's files are kept in {}.", folder.display());
-        let last = last.or_else(|| {
-            let store = folder.join(STORE_FOLDER);
-            let stored = stored_configuration(&store);
-            match &stored {
-                Ok(_) => eprintln!("warning: the daemon did not answer, so this host's stored configuration is used. It may be outdated"),
-                Err(error) => eprintln!(
-                    "warning: the changes made in Hafen are not exported, because the daemon did not answer and {} cannot be read \
-                     ({error}). Cancel on another host to get them",
-                    store.display()
-                ),
-            }
-            stored.ok().map(shown)
-        });
+        let last = last.map(shown);
         if let Some((first, last)) = first.zip(last).filter(|(first, last)| first != last) {
             let file = folder.join("configuration.crm");
             disk::write_whole(&file, last.as_bytes(), 0o600)?;
@@ -130,6 +115,25 @@ fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
         outln!("Next, run there: hafen switch-over cancel");
     }
     Ok(())
+}
+
+/// Returns the daemon's configuration, or else the one in its store.
+fn last_configuration(host: &Host, connection: &ConnectionOptions) -> Option<Cib> {
+    let answer =
+        target::connect(connection).ok().and_then(|client| Cluster::of_daemon(client).cib(false).ok());
+    answer.or_else(|| {
+        let store = host.paths.store_dir().join(STORE_FOLDER);
+        let stored = stored_configuration(&store);
+        match &stored {
+            Ok(_) => eprintln!("warning: the daemon did not answer, so this host's stored configuration is used. It may be outdated"),
+            Err(error) => eprintln!(
+                "warning: the changes made in Hafen are not exported, and the files of imported VMs are not updated, because the \
+                 daemon did not answer and {} cannot be read ({error}). Cancel on another host to get them",
+                store.display()
+            ),
+        }
+        stored.ok()
+    })
 }
 
 /// Reads the configuration from the files of a daemon's store, without changing them.

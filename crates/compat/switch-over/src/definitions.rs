@@ -1,0 +1,89 @@
+//! Gives Pacemaker the definitions of imported VMs back.
+//!
+//! Its agents start a VM from a file. That file is missing after an import, or names the disks from before a snapshot or a move.
+
+use std::fs;
+
+use hafen_cib::Cib;
+use hafen_system::{HostError, Paths, disk};
+use hafen_vm_config::virtual_machines;
+use hafen_vm_definition::{Hypervisor, VmDefinition};
+
+/// Precedes the configuration's version in a comment at the end of a written file.
+const STAMP: &str = "from Hafen's configuration ";
+
+fn version_in(text: &str) -> Option<(u64, u64)> {
+    let (admin_epoch, epoch) = text.rsplit_once(STAMP)?.1.split_whitespace().next()?.split_once('.')?;
+    admin_epoch.parse().ok().zip(epoch.parse().ok())
+}
+
+/// Writes each definition in `last` to the file that Pacemaker's configuration `first` names, and keeps the old file beside it.
+/// A shared file stays if a host with a newer configuration has written it.
+pub(crate) fn write_back(paths: &Paths, first: &Cib, last: &Cib) -> Result<(), HostError> {
+    let version = (last.version().admin_epoch, last.version().epoch);
+    for vm in virtual_machines(first) {
+        let file =
+            vm.agent.file_parameter().and_then(|name| first.resource(&vm.id)?.instance_attribute(name));
+        let Some((file, Ok(definition))) = file.zip(VmDefinition::stored(last, &vm.id)) else { continue };
+        let file = fs::canonicalize(paths.at(file)).unwrap_or_else(|_| paths.at(file));
+        let old = disk::read_optional(&file)?;
+        match old.as_deref().map(|bytes| (bytes, version_in(&String::from_utf8_lossy(bytes)))) {
+            Some((_, Some(written))) if written >= version => continue,
+            Some((bytes, None)) => {
+                disk::write_whole(&file.with_added_extension("before-cancel"), bytes, 0o600)?
+            }
+            _ => {}
+        }
+        let (open, close) =
+            if definition.hypervisor == Hypervisor::Xl { ("#", "") } else { ("<!--", " -->") };
+        let text =
+            format!("{}\n{open} {STAMP}{}.{}{close}\n", definition.text.trim_end(), version.0, version.1);
+        disk::write_whole(&file, text.as_bytes(), 0o600)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn domain(disk: &str) -> String {
+        format!(
+            "<domain type='kvm'><name>a</name><memory>65536</memory><devices><disk type='file' device='disk'>\
+             <source file='{disk}'/><target dev='vda'/></disk></devices></domain>"
+        )
+    }
+
+    /// Returns a configuration with the VM `a`, which is imported if it has a disk.
+    fn configuration(epoch: u64, disk: Option<&str>) -> Cib {
+        let stored = disk.map_or(String::new(), |disk| {
+            let packed = VmDefinition::parse(&domain(disk)).unwrap().packed();
+            format!(r#"<nvpair id="d" name="{}" value="{packed}"/>"#, hafen_vm_config::DEFINITION)
+        });
+        Cib::parse(&format!(
+            r#"<cib admin_epoch="0" epoch="{epoch}" num_updates="0"><configuration><resources>
+            <primitive id="a" class="ocf" provider="heartbeat" type="VirtualDomain"><meta_attributes id="m">{stored}</meta_attributes>
+            <instance_attributes id="i"><nvpair id="c" name="config" value="/srv/a.xml"/></instance_attributes>
+            </primitive></resources></configuration></cib>"#
+        ))
+        .unwrap()
+    }
+
+    #[test]
+    fn the_file_gets_the_disks_of_the_newest_configuration() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let read = |file: &str| fs::read_to_string(paths.at(file)).unwrap();
+        disk::write_whole(&paths.at("/srv/a.xml"), domain("/base").as_bytes(), 0o644).unwrap();
+        for (epoch, stored, expected) in [
+            (2, None, "/base"),
+            (9, Some("/top9"), "/top9"),
+            (8, Some("/top8"), "/top9"),
+            (10, Some("/top10"), "/top10"),
+        ] {
+            write_back(&paths, &configuration(1, None), &configuration(epoch, stored)).unwrap();
+            assert_eq!(VmDefinition::parse(&read("/srv/a.xml")).unwrap().disks[0].source, expected);
+        }
+        assert_eq!(read("/srv/a.xml.before-cancel"), domain("/base"));
+    }
+}
