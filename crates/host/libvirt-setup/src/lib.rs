@@ -32,6 +32,7 @@ pub use autostart_watch::keep_autostart_off;
 pub use here::{close, follow};
 pub use lockspace::keep_lockspace;
 pub use lockspace::lease_danger;
+pub use managed_vms::is_libvirt_definition;
 
 /// Results by host name.
 pub type ByHost<T> = BTreeMap<String, Result<T, HostError>>;

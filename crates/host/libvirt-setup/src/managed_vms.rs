@@ -22,6 +22,14 @@ pub(super) const AUTOSTART: [(&str, &str); 2] =
 pub(super) const DEFINITIONS: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu"), ("xen:///system", "/etc/libvirt/libxl")];
 
+/// Whether a path is the file of one of libvirt's persistent definitions.
+#[must_use]
+pub fn is_libvirt_definition(file: &Path) -> bool {
+    let is_inside =
+        |file: &Path| DEFINITIONS.iter().any(|(_, folder)| file.parent() == Some(Path::new(folder)));
+    is_inside(file) || fs::canonicalize(file).is_ok_and(|target| is_inside(&target))
+}
+
 pub(super) fn of(cib: &Cib) -> Vec<ManagedVm> {
     let managed_vm = |vm: VirtualMachine| {
         let resource = cib.resource(&vm.id)?;
@@ -36,6 +44,7 @@ pub(super) fn of(cib: &Cib) -> Vec<ManagedVm> {
             stored,
             name: resource.instance_attribute("name").map(str::to_owned),
             is_xl: matches!(vm.agent, VmAgent::Xen | VmAgent::HafenXen),
+            has_own_agent: matches!(vm.agent, VmAgent::HafenLibvirt | VmAgent::HafenXen),
         })
     };
     virtual_machines(cib).into_iter().filter_map(managed_vm).collect()
@@ -174,13 +183,21 @@ fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, HostError> {
     }))
 }
 
-/// Removes libvirt's own definitions of imported VMs, and keeps a backup. libvirt writes the definition again at each block job
-/// of a VM that was imported while running. Returns a note for each.
+/// Whether libvirt has snapshots, checkpoints or a saved state of a domain. It would forget them with the definition.
+fn has_libvirt_records(paths: &Paths, name: &str) -> bool {
+    let at = |place: String| paths.at(format!("/var/lib/libvirt/{place}"));
+    let has_entries = |place| fs::read_dir(at(place)).is_ok_and(|mut entries| entries.next().is_some());
+    ["snapshot", "checkpoint"].iter().any(|kind| has_entries(format!("qemu/{kind}/{name}")))
+        || ["qemu", "libxl"].iter().any(|driver| at(format!("{driver}/save/{name}.save")).exists())
+}
+
+/// Removes libvirt's own definitions of the VMs that Hafen starts from another definition, and keeps a backup. libvirt writes the
+/// definition again at each block job of a VM that was imported while running. Returns a note for each.
 pub(super) fn end_definitions(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
     let uuid =
         |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
     let mut notes = Vec::new();
-    for vm in vms.iter().filter(|vm| vm.file.is_empty()) {
+    for vm in vms.iter().filter(|vm| vm.has_own_agent) {
         let Some((name, own)) = vm.name(paths).zip(vm.domain(paths).as_ref().and_then(uuid)) else {
             continue;
         };
@@ -188,7 +205,9 @@ pub(super) fn end_definitions(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<St
             let file = paths.at(format!("{folder}/{name}.xml"));
             let Some(text) = disk::read_text_optional(&file)? else { continue };
             let is_same = Document::parse(&text).is_ok_and(|domain| uuid(&domain).as_ref() == Some(&own));
-            if !is_same || would_lose_tpm_state(paths, &name)? {
+            let is_needed =
+                vm.stored.is_none() && (vm.uses_file(paths, &file) || has_libvirt_records(paths, &name));
+            if !is_same || is_needed || would_lose_tpm_state(paths, &name)? {
                 continue;
             }
             let first = file.with_extension("xml.before-hafen");
@@ -224,7 +243,7 @@ mod tests {
         let xml = "<domain type='kvm'><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid><memory>65536</memory>\
                    <devices><tpm><backend type='emulator'/></tpm></devices></domain>";
         let stored = Some(hafen_vm_definition::VmDefinition::parse(xml).unwrap().packed());
-        let vms = [ManagedVm { id: "a".into(), file: String::new(), stored, is_xl: false, name: None }];
+        let vms = [ManagedVm { id: "a".into(), stored, has_own_agent: true, ..ManagedVm::default() }];
         let (file, status) = (paths.at("/etc/libvirt/qemu/a.xml"), paths.at("/run/libvirt/qemu/a.xml"));
         let keeping = hafen_vm_definition::keeping_tpm_state(xml).unwrap();
         for (running, stays) in [(None, false), (Some(keeping.as_str()), false), (Some(xml), true)] {
@@ -239,12 +258,36 @@ mod tests {
     }
 
     #[test]
+    fn a_definition_beside_the_file_of_a_resource_is_removed_unless_something_needs_it() {
+        let xml = b"<domain><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid></domain>";
+        let own = "/etc/libvirt/qemu/a.xml";
+        for (file, has_own_agent, record, stays) in [
+            ("/srv/a.xml", true, "snapshot/b/1.xml", false),
+            ("/srv/a.xml", true, "snapshot/a/1.xml", true),
+            ("/srv/a.xml", true, "save/a.save", true),
+            ("/srv/a.xml", false, "other", true),
+            ("/link.xml", true, "other", true),
+            (own, true, "other", true),
+        ] {
+            let root = tempfile::tempdir().unwrap();
+            let paths = Paths::new(root.path());
+            for path in ["/srv/a.xml", own, &format!("/var/lib/libvirt/qemu/{record}")] {
+                disk::write_whole(&paths.at(path), xml, 0o600).unwrap();
+            }
+            symlink(paths.at(own), paths.at("/link.xml")).unwrap();
+            let vm = ManagedVm { id: "a".into(), file: file.into(), has_own_agent, ..ManagedVm::default() };
+            end_definitions(&paths, &[vm]).unwrap();
+            assert_eq!((paths.at(own).exists(), paths.at(file).exists()), (stays, true), "{file} {record}");
+        }
+    }
+
+    #[test]
     fn a_resource_that_starts_from_the_file_of_libvirt_can_be_started_by_hand() {
         let root = tempfile::tempdir().unwrap();
         let paths = Paths::new(root.path());
         for (file, can) in [("/srv/a.xml", false), ("/etc/libvirt/qemu/a.xml", true)] {
             disk::write_whole(&paths.at(file), b"<domain><name>a</name></domain>", 0o600).unwrap();
-            let vm = ManagedVm { id: "a".into(), file: file.into(), stored: None, is_xl: false, name: None };
+            let vm = ManagedVm { id: "a".into(), file: file.into(), ..ManagedVm::default() };
             assert_eq!(vm.is_defined_twice(&paths), can);
         }
     }
@@ -261,7 +304,7 @@ mod tests {
             let file = format!("/{name}.xml");
             fs::write(paths.at(&file), format!("<domain><name>{name}</name></domain>")).unwrap();
             symlink(paths.at(&file), links.join(format!("{name}.xml"))).unwrap();
-            ManagedVm { id: name.into(), file, stored: None, is_xl: false, name: None }
+            ManagedVm { id: name.into(), file, ..ManagedVm::default() }
         });
         assert_eq!(end_autostart(&paths, &vms).unwrap().len(), 2);
         assert_eq!(fs::read_to_string(seen).unwrap(), "");

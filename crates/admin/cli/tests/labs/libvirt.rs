@@ -29,6 +29,7 @@ mod recovery;
 mod restores;
 mod selftest;
 mod snapshots;
+mod soak;
 mod storage;
 mod templates;
 mod writer;
@@ -246,6 +247,11 @@ fn full_leases_on_a_block_device_of_a_host_that_joined_later() {
 }
 
 #[test]
+fn full_an_adopted_guest_with_the_file_of_libvirt_is_imported() {
+    adopt::a_guest_with_the_file_of_libvirt();
+}
+
+#[test]
 fn the_end_of_a_switch_over_adopts_guests() {
     adopt::at_the_end_of_a_switch_over();
 }
@@ -448,6 +454,11 @@ fn full_a_stop_ends_with_the_boot_of_all_hosts() {
 #[test]
 fn full_a_host_that_loses_a_bridge_is_banned_until_it_has_it() {
     hosts::a_host_that_loses_a_bridge_is_banned_until_it_has_it();
+}
+
+#[test]
+fn full_a_cordoned_host_gets_a_vm_only_by_a_move_or_as_the_last_resort() {
+    hosts::a_cordon_keeps_vms_off();
 }
 
 #[test]

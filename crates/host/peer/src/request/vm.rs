@@ -107,7 +107,7 @@ pub struct LockTest {
 }
 
 /// A libvirt or xl VM that the cluster manages.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ManagedVm {
     pub id: String,
     pub file: String,
@@ -117,4 +117,7 @@ pub struct ManagedVm {
     /// The resource's parameter `name`.
     #[serde(default)]
     pub name: Option<String>,
+    /// Whether its agent is one of Hafen's.
+    #[serde(default)]
+    pub has_own_agent: bool,
 }

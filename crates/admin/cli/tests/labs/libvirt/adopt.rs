@@ -106,6 +106,24 @@ pub(crate) fn a_guest_that_the_new_agent_misses_is_not_started_again() -> Option
     Some(())
 }
 
+pub(crate) fn a_guest_with_the_file_of_libvirt() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let (config, own) =
+        (fixture.define(1, |xml| xml.replace("<shareable/>", "")), "/etc/libvirt/qemu/vm1.xml");
+    fixture.hosts().for_each(|host| drop(fixture.run(host, &format!("virsh define {config}"))));
+    let text = format!(
+        "primitive vm1 ocf:heartbeat:VirtualDomain params config={own} hypervisor=\"qemu:///system\" {OPTIONS}\n\
+         location first vm1 1: host1"
+    );
+    fixture.run("host1", &format!("echo '{text}' | hafen crm -F configure load update -"));
+    fixture.runs_on("host1", 1);
+    has(&fixture.run("host1", "hafen vm adopt vm1 2>&1"), "Import vm1");
+    assert!(fixture.hosts().all(|host| fixture.run(host, "virsh list --all --persistent --name").is_empty()));
+    fixture.run("host1", "hafen vm migrate vm1 host2 --wait");
+    fixture.runs_on("host2", 1);
+    Some(())
+}
+
 pub(crate) fn at_the_end_of_a_switch_over() -> Option<()> {
     let fixture = fixture(&format!(
         "primitive vm1 ocf:heartbeat:VirtualDomain params config=CONFIG hypervisor=\"qemu:///system\" {OPTIONS}"

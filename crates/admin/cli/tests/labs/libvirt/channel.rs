@@ -89,16 +89,17 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
     fixture.signal("host2", &["libvirtd"], Signal::CONT);
 
     let (ours, other) = (fixture.lab.layout().shared().join("vm1.xml"), fixture.define(2, |xml| xml));
-    fixture.run(
-        "host2",
-        &format!("virsh 'define {}; define {other}; autostart vm1; autostart vm2'", ours.display()),
-    );
+    // The daemon leaves a definition of which libvirt has snapshots. libvirt removes those when it defines a new domain.
+    let snapshots = "/var/lib/libvirt/qemu/snapshot/vm1";
+    let define =
+        format!("virsh define {} && mkdir -p {snapshots} && touch {snapshots}/one.xml", ours.display());
+    fixture.run("host2", &format!("{define} && virsh 'define {other}; autostart vm1; autostart vm2'"));
     fixture.run("host1", "rm -r /etc/pki/CA /etc/pki/libvirt /etc/pki/qemu");
     has(&check(&fixture), "not set up on host1");
     until("the daemon has turned autostart off", || {
         fixture.run("host2", "virsh list --all --autostart --name") == "vm2"
     });
-    fixture.run("host1", &format!("virsh 'define {}; autostart vm1'", ours.display()));
+    fixture.run("host1", &format!("{define} && virsh autostart vm1"));
     until("it is also turned off on a host without Hafen's certificates", || {
         fixture.run("host1", "virsh list --all --autostart --name").is_empty()
     });
@@ -106,7 +107,10 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
     assert_eq!(fixture.run("host1", "virsh list --all --autostart --name"), "");
     fixture.run("host1", "virsh undefine --keep-nvram --keep-tpm vm1");
     has(&check(&fixture), "on host2 can run a second copy of vm1");
-    fixture.run("host2", "virsh undefine --keep-nvram --keep-tpm vm1");
+    fixture.run("host2", &format!("rm -r {snapshots} && touch /etc/libvirt/qemu/vm1.xml"));
+    until("the daemon has removed the definition", || {
+        fixture.run("host2", "virsh list --all --name") == "vm2"
+    });
     is_fine(check(&fixture));
     std::fs::write(ours, "").expect("emptied");
     has(&check(&fixture), "vm1 cannot start on host2");

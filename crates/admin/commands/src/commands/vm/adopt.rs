@@ -1,10 +1,14 @@
 //! `hafen vm adopt`.
 
+use std::path::Path;
+
 use hafen_cib::Cib;
-use hafen_libvirt_setup::LibvirtSurvey;
-use hafen_operations::{Cluster, Failure, adoption};
+use hafen_libvirt_setup::{LibvirtSurvey, is_libvirt_definition};
+use hafen_operations::{Cluster, Failure, Import, adoption};
 use hafen_vm_config::{Adoption, VmAgent, virtual_machine};
 
+use super::lifecycle::carry_out;
+use crate::arguments::{AssumeYes, FollowOptions, PreviewOptions};
 use crate::commands::setup::this_host;
 
 pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters: bool) -> anyhow::Result<()> {
@@ -48,7 +52,22 @@ pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters:
     {
         outln!("Its utilization is kept, but no longer follows the guest's size.");
     }
+    let file = |id: &str| cib.resource(id)?.instance_attribute("config").map(Path::new);
+    for id in plan.vms.iter().filter(|id| file(id).is_some_and(is_libvirt_definition)) {
+        if let Err(error) = import(cluster, id) {
+            eprintln!(
+                "warning: {error}\nUntil `hafen vm import {id}` succeeds, `virsh start` can run {id} twice."
+            );
+        }
+    }
     Ok(())
+}
+
+/// Imports a VM that starts from libvirt's own file. libvirt could delete that file, or start a second copy from it.
+fn import(cluster: &mut Cluster, vm: &str) -> anyhow::Result<()> {
+    let (assume_yes, follow) = (AssumeYes { yes: true }, FollowOptions { wait: true, detach: false });
+    let change = cluster.prepare_import(&[Import::Named(vm.to_owned())], false)?;
+    carry_out(cluster, change, &PreviewOptions { dry_run: false, restrict: false, assume_yes, follow })
 }
 
 /// Returns the reason why the new agent would not work on all hosts, if there is one.
