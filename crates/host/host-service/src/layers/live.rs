@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use hafen_cib::Document;
 use hafen_hypervisor::libvirt::client::{Client, Domain, XML_LIVE};
+use hafen_hypervisor::libvirt::disks::OwnedFiles;
 use hafen_hypervisor::libvirt::freeze::{Quiesced, while_frozen};
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::{DomainState, MigrationMark, Presence};
@@ -150,9 +151,12 @@ impl Live<'_> {
         Ok(())
     }
 
-    /// Activates the volumes among new layers, and ends a backup, which libvirt does not allow beside a job.
+    /// Activates the volumes among new layers, and ends a backup, which libvirt does not allow beside a job. QEMU will open the
+    /// present layers again, which the source of a migration may have given back to root.
     fn prepare<'p>(&mut self, paths: impl Iterator<Item = &'p String>) -> Option<String> {
         backup::interrupt(&self.domain.name, deadline());
+        let files = DomainIdentity::noted(&self.call.resource).and_then(|identity| OwnedFiles::of(&identity));
+        files.into_iter().for_each(OwnedFiles::restore);
         let new = Vec::from_iter(paths.filter_map(|path| volumes::named(path)));
         let failure = if new.is_empty() { None } else { volumes::own(&self.call.resource, &new).err() };
         failure.map(|error| format!("the new volumes cannot be activated ({error})"))

@@ -93,6 +93,17 @@ fn snapshots_and_disk_moves_keep_every_write() {
 }
 
 #[test]
+fn full_layers_change_after_the_source_of_a_migration_has_given_the_disk_to_root() {
+    let Some(w) = Writer::start("--disk 20M") else { return };
+    let moved = format!("disk move vm1 vda {}", w.pool(1));
+    for change in ["snapshot create vm1 one", "snapshot delete vm1 one", &moved] {
+        w.shell(&format!("chown root:root {}/*", w.pool(0)));
+        w.hafen(&format!("vm {change} --yes --wait"));
+        w.check();
+    }
+}
+
+#[test]
 fn full_a_guest_resumes_with_its_leases_after_a_pivot() {
     let Some(w) = Writer::without_vm(256) else { return };
     w.shell(&format!("mkdir -p {0}/leases && hafen vm setup --leases {0}/leases", w.shared()));
