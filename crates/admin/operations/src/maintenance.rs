@@ -249,7 +249,7 @@ fn advance(job: &Job, state: &mut State, context: &mut TaskContext, is_undo: boo
         Step::Halt(text) => Flow::Halt(text),
         Step::Fail(message) => return Err(refusal(message)),
     };
-    if next.activity() != state.activity() {
+    if next.activity() != state.activity() && !matches!(flow, Flow::Done(_)) {
         context.log(next.activity());
     }
     if state.phase == Phase::Plan || next.progress(job) != state.progress(job) {
