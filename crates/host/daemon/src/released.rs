@@ -103,10 +103,7 @@ fn the_vm_the_site_file_and_the_alerts_are_read() {
 fn the_remote_node_still_has_usable_keys() {
     let (_folder, paths) = sample(SECOND);
     assert!(open(&paths).replica().cib().resource("host3").is_some_and(|one| one.agent_type() == "remote"));
-    let (keys, runtime) =
-        (Paths::new(paths.at("remote")), tokio::runtime::Builder::new_current_thread().enable_all().build());
-    // Port 0 is a free one.
-    runtime.unwrap().block_on(RemotePort::open(&keys, 0)).unwrap();
+    RemotePort::check_keys(&Paths::new(paths.at("remote"))).unwrap();
 }
 
 #[test]

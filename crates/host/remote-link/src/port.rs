@@ -56,18 +56,23 @@ trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Debug {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Debug> Stream for T {}
 
 impl RemotePort {
+    /// Checks that this node has joined a cluster, and that its keys are usable. Returns their folder.
+    pub fn check_keys(paths: &Paths) -> Result<PathBuf, HostError> {
+        if !hafen_system::host::is_remote_node(paths) {
+            let hint = "Run `hafen token --remote` on a host, and type its line here";
+            return Err(HostError::state("this machine is not a remote node of a cluster", hint));
+        }
+        let folder = hafen_system::host::remote_folder(paths);
+        server(&folder).map(|_| folder)
+    }
+
     /// Listens on all addresses, in a task of the current runtime.
     ///
     /// # Errors
     ///
     /// This node has not joined a cluster, or the port is in use.
     pub async fn open(paths: &Paths, port: u16) -> Result<Self, HostError> {
-        if !hafen_system::host::is_remote_node(paths) {
-            let hint = "Run `hafen token --remote` on a host, and type its line here";
-            return Err(HostError::state("this machine is not a remote node of a cluster", hint));
-        }
-        let folder = hafen_system::host::remote_folder(paths);
-        server(&folder)?;
+        let folder = Self::check_keys(paths)?;
         let listener = match TcpListener::bind((Ipv6Addr::UNSPECIFIED, port)).await {
             Ok(listener) => Ok(listener),
             Err(_) => TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await,
