@@ -22,6 +22,7 @@ const BLOCK_BYTES: usize = 4096;
 const SLOTS: u64 = 4096;
 /// The number of recent blocks that an image must have. A running guest may be overwriting the rest of its ring.
 const CHECKED_BLOCKS: u64 = SLOTS - 512;
+pub(super) const HOSTS: [&str; 3] = ["host1", "host2", "host3"];
 const POOLS: usize = 3;
 const POOL_MIB: u64 = 256;
 /// Time for which `HAFEN_KEEP=1` keeps a failed lab.
@@ -88,7 +89,7 @@ fn chains_in(xml: &str) -> Vec<Value> {
     disks.iter().filter(|disk| !disk.contains("<readonly")).map(|disk| chain(disk)).collect()
 }
 
-/// Two hosts with three small shared file systems, and the VM vm1.
+/// Hosts with three small shared file systems. Methods without the name of a VM are about vm1.
 pub(super) struct Writer {
     fixture: Fixture,
     pools: tempfile::TempDir,
@@ -113,6 +114,10 @@ impl Writer {
     }
 
     pub(super) fn without_vm(pool_mib: u64) -> Option<Self> {
+        Self::with_hosts(2, pool_mib)
+    }
+
+    pub(super) fn with_hosts(count: u32, pool_mib: u64) -> Option<Self> {
         let kernel = guest().filter(|_| hafen_test_support::require_root())?.join("writer");
         let pools = tempfile::Builder::new().prefix("hafen-lab-pools-").tempdir_in("/var/tmp");
         let pools = pools.expect("a folder");
@@ -127,22 +132,28 @@ impl Writer {
             "mkdir pool$n && truncate -s {pool_mib}M $n.img && mkfs.ext4 -q -b 4096 -m 0 -O ^has_journal $n.img && \
              mount --make-private -o loop $n.img pool$n && rmdir pool$n/lost+found"
         ));
-        let fixture = std::panic::catch_unwind(|| Fixture::bare_like(LabSpec { disk_mib: 512, ..hosts(2) }));
+        let fixture =
+            std::panic::catch_unwind(|| Fixture::bare_like(LabSpec { disk_mib: 512, ..hosts(count) }));
         for_each_pool("umount --lazy pool$n");
         let fixture = fixture.expect("the hosts start")?;
         fs::copy(kernel, fixture.lab.layout().guest().join("writer")).expect("guest/build.sh makes it");
         let writer = Self { fixture, pools, rewinds: Mutex::default() };
-        // No test splits these hosts, so fencing needs no delay against a race.
+        // No test splits these hosts in halves, so fencing needs no delay against a race.
         writer.lab.form_cluster("", "--delay 0").expect("a cluster");
         Some(writer)
     }
 
-    pub(super) fn create_vm(&self, options: &str) {
-        let (guest, serial) = (self.lab.layout().guest(), self.lab.layout().guest_serial("vm1"));
+    /// Returns the arguments of `hafen` that create a VM with this guest.
+    pub(super) fn creation(&self, vm: &str, options: &str) -> String {
+        let (guest, serial) = (self.lab.layout().guest(), self.lab.layout().guest_serial(vm));
         let (guest, serial, pool) = (guest.display(), serial.display(), self.pool(0));
-        self.hafen(&format!(
-            "vm create vm1 --kvm --memory 16 --folder {pool} --kernel {guest}/writer --serial {serial} {options}"
-        ));
+        format!(
+            "vm create {vm} --kvm --memory 16 --folder {pool} --kernel {guest}/writer --serial {serial} {options}"
+        )
+    }
+
+    pub(super) fn create_vm(&self, options: &str) {
+        self.hafen(&self.creation("vm1", options));
         self.hafen("crm_resource --wait");
         self.check();
     }
@@ -175,13 +186,18 @@ impl Writer {
         self.shell(&format!("hafen {arguments}"))
     }
 
-    /// Waits until vm1 has exactly one QEMU, and returns its host.
     #[track_caller]
     pub(super) fn host(&self) -> &'static str {
-        let mut copies = Vec::new();
-        until("vm1 has one QEMU", || {
-            let of_host = |host| self.processes(host, &["guest=vm1,"]).into_iter().map(move |_| host);
-            copies = ["host1", "host2"].into_iter().flat_map(of_host).collect();
+        self.host_of_qemu("vm1")
+    }
+
+    /// Waits until a VM has exactly one QEMU, and returns its host.
+    #[track_caller]
+    pub(super) fn host_of_qemu(&self, vm: &str) -> &'static str {
+        let (mut copies, word) = (Vec::new(), format!("guest={vm},"));
+        until(&format!("{vm} has one QEMU"), || {
+            let of_host = |host| self.processes(host, &[&word]).into_iter().map(move |_| host);
+            copies = HOSTS.into_iter().take(self.hosts().count()).flat_map(of_host).collect();
             copies.len() == 1
         });
         copies[0]
@@ -192,20 +208,20 @@ impl Writer {
         if self.host() == "host1" { "host2" } else { "host1" }
     }
 
-    fn log(&self) -> Vec<Line> {
-        parse_log(&fs::read(self.lab.layout().guest_serial("vm1")).unwrap_or_default())
+    fn log(&self, vm: &str) -> Vec<Line> {
+        parse_log(&fs::read(self.lab.layout().guest_serial(vm)).unwrap_or_default())
     }
 
-    fn last_line(&self) -> Option<Line> {
-        let mut file = fs::File::open(self.lab.layout().guest_serial("vm1")).ok()?;
+    fn last_line(&self, vm: &str) -> Option<Line> {
+        let mut file = fs::File::open(self.lab.layout().guest_serial(vm)).ok()?;
         let start = file.metadata().ok()?.len().saturating_sub(512);
         let mut tail = Vec::new();
         file.seek(SeekFrom::Start(start)).and_then(|_| file.read_to_end(&mut tail)).ok()?;
         parse_log(&tail).pop()
     }
 
-    fn lines_with(&self, word: &str) -> Vec<Line> {
-        let log = fs::read(self.lab.layout().guest_serial("vm1")).unwrap_or_default();
+    fn lines_with(&self, vm: &str, word: &str) -> Vec<Line> {
+        let log = fs::read(self.lab.layout().guest_serial(vm)).unwrap_or_default();
         let log = String::from_utf8_lossy(&log);
         // The log gets long, and nearly all of it is acknowledgements.
         log.lines()
@@ -216,29 +232,37 @@ impl Writer {
 
     /// Returns the last block that the guest saw acknowledged.
     pub(super) fn acked(&self) -> u64 {
-        self.last_line().map_or(0, |line| line.block)
+        self.acked_by("vm1")
+    }
+
+    pub(super) fn acked_by(&self, vm: &str) -> u64 {
+        self.last_line(vm).map_or(0, |line| line.block)
     }
 
     pub(super) fn boots(&self) -> usize {
-        self.lines_with("START").len()
+        self.boots_of("vm1")
+    }
+
+    pub(super) fn boots_of(&self, vm: &str) -> usize {
+        self.lines_with(vm, "START").len()
     }
 
     pub(super) fn freezes(&self) -> usize {
-        self.lines_with("FREEZE").len()
+        self.lines_with("vm1", "FREEZE").len()
     }
 
     /// Returns the last block before the latest freeze.
     #[track_caller]
     pub(super) fn frozen_at(&self) -> u64 {
-        self.lines_with("FREEZE").last().expect("the guest was frozen").block
+        self.lines_with("vm1", "FREEZE").last().expect("the guest was frozen").block
     }
 
     pub(super) fn was_frozen_at(&self, block: u64) -> bool {
-        self.lines_with("FREEZE").iter().any(|line| line.block == block)
+        self.lines_with("vm1", "FREEZE").iter().any(|line| line.block == block)
     }
 
     pub(super) fn is_frozen(&self) -> bool {
-        self.last_line().is_some_and(|line| line.word == "FREEZE")
+        self.last_line("vm1").is_some_and(|line| line.word == "FREEZE")
     }
 
     /// Writes random data behind the ring of the only disk, which is raw and has 20 MiB. From then on, each check compares it.
@@ -279,8 +303,13 @@ impl Writer {
     /// Asserts that the chains of the stored definition have all blocks that are acknowledged now.
     #[track_caller]
     pub(super) fn check_stored_chains(&self) {
-        let (acked, chains) = (self.acked(), self.stored_chains());
-        assert!(!chains.is_empty(), "vm1 has no disk");
+        self.check_stored_chains_of("vm1");
+    }
+
+    #[track_caller]
+    fn check_stored_chains_of(&self, vm: &str) {
+        let (acked, chains) = (self.acked_by(vm), chains_in(&self.hafen(&format!("vm show {vm}"))));
+        assert!(!chains.is_empty(), "{vm} has no disk");
         for chain in chains {
             let missing = missing_blocks(&self.read_ring(&chain), acked);
             assert_eq!(missing, [0; 0], "LOST WRITES: blocks up to {acked} are missing in {chain}");
@@ -289,23 +318,33 @@ impl Writer {
 
     #[track_caller]
     pub(super) fn await_writes(&self) {
-        let before = self.acked();
-        until("the guest writes", || self.acked().abs_diff(before) > 2);
+        self.await_writes_of("vm1");
+    }
+
+    #[track_caller]
+    fn await_writes_of(&self, vm: &str) {
+        let before = self.acked_by(vm);
+        until(&format!("{vm} writes"), || self.acked_by(vm).abs_diff(before) > 2);
+    }
+
+    #[track_caller]
+    pub(super) fn check(&self) {
+        self.check_vm("vm1");
     }
 
     /// Waits until the guest writes. Asserts that it runs once, never ran twice, and has lost no write.
     #[track_caller]
-    pub(super) fn check(&self) {
-        self.await_writes();
-        self.host();
-        assert_eq!(harm_in(&self.log(), &self.rewinds.lock().expect("not poisoned")), [""; 0]);
-        self.check_stored_chains();
+    pub(super) fn check_vm(&self, vm: &str) {
+        self.await_writes_of(vm);
+        self.host_of_qemu(vm);
+        assert_eq!(harm_in(&self.log(vm), &self.rewinds.lock().expect("not poisoned")), [""; 0], "{vm}");
+        self.check_stored_chains_of(vm);
     }
 
     /// Lets the first boot after `boots` that began at one of `blocks` lose what came later. Returns whether there is one.
     pub(super) fn accept_rewind(&self, boots: usize, blocks: &RangeInclusive<u64>) -> bool {
         let start =
-            self.lines_with("START").into_iter().skip(boots).find(|line| blocks.contains(&line.block));
+            self.lines_with("vm1", "START").into_iter().skip(boots).find(|line| blocks.contains(&line.block));
         start.inspect(|line| _ = self.rewinds.lock().expect("not poisoned").insert(line.boot)).is_some()
     }
 
@@ -315,7 +354,11 @@ impl Writer {
         let boots = self.boots();
         work();
         until("the guest boots again", || self.boots() > boots);
-        assert!(self.accept_rewind(boots, &blocks), "not in {blocks:?}: {:?}", self.lines_with("START"));
+        assert!(
+            self.accept_rewind(boots, &blocks),
+            "not in {blocks:?}: {:?}",
+            self.lines_with("vm1", "START")
+        );
     }
 
     #[track_caller]
@@ -353,8 +396,8 @@ impl Writer {
         });
         format!(
             "boots: {:?}\nlast line: {:?}\n{}",
-            self.lines_with("START"),
-            self.last_line(),
+            self.lines_with("vm1", "START"),
+            self.last_line("vm1"),
             state.unwrap_or_default()
         )
     }
