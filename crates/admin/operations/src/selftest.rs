@@ -10,6 +10,7 @@ mod task;
 
 pub use hafen_procedures::selftest::report::Network;
 
+pub(crate) use self::failover::others;
 pub use self::failover::{FailHost, ReadBoot};
 pub use self::fencing::AskFenceDevices;
 pub use self::report::{HostGroup, Report};

@@ -18,9 +18,9 @@ pub(crate) struct SelftestArguments {
     /// Also test this bridge, or a VLAN on it as in br0,vlan=10. Can be repeated
     #[arg(long, value_name = "BRIDGE")]
     pub(crate) bridge: Vec<Card>,
-    /// Also test this shared folder
+    /// Also test this shared folder. Can be repeated
     #[arg(long, value_name = "PATH")]
-    pub(crate) folder: Option<String>,
+    pub(crate) folder: Vec<String>,
     /// Write a report without names and addresses: JSON if FILE ends in .json, and else Markdown
     #[arg(long, value_name = "FILE", conflicts_with = "dry_run")]
     pub(crate) report: Option<PathBuf>,

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use anyhow::Context;
 use hafen_cib::text::printable;
-use hafen_operations::Cluster;
 use hafen_operations::selftest::{Network, Report, Selftest, Survey, VM};
 use hafen_operations::tasks::{OnConflict, TaskId, TaskKind, Until};
+use hafen_operations::{Cluster, names};
 
 use super::editing::{cluster, confirm_or_decline, guard_settings};
 use super::task::follow_with;
@@ -36,7 +36,7 @@ pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions)
     let request = Selftest {
         is_disruptive: arguments.disruptive,
         networks: networks.collect(),
-        folder: arguments.folder.clone(),
+        folders: arguments.folder.clone(),
     };
     let survey = cluster.survey_selftest(&request)?;
     let text = preview(&survey);
@@ -68,7 +68,7 @@ pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions)
     show(&mut cluster, id, true, arguments)
 }
 
-fn preview(Survey { plan, findings, pool_types }: &Survey) -> String {
+fn preview(Survey { plan, findings, pool_types, others }: &Survey) -> String {
     let list = |head: &str, names: Vec<String>| {
         wrapped(
             &format!("  {head:<10}"),
@@ -79,6 +79,10 @@ fn preview(Survey { plan, findings, pool_types }: &Survey) -> String {
     let purpose = format!(
         "The test starts and migrates the small VM {VM}, asks the fence devices, and removes the VM again."
     );
+    let skips = format!(
+        "The recovery is not measured, and hosts with a PDU or several fence devices are skipped, unless you stop {}.",
+        names(others)
+    );
     [
         wrapped("", &purpose),
         list("Hosts", plan.hosts.clone()),
@@ -86,6 +90,7 @@ fn preview(Survey { plan, findings, pool_types }: &Survey) -> String {
         list("Networks", plan.networks.iter().map(|(network, _)| network.to_string()).collect()),
         list("Backup", plan.backup_target.iter().cloned().collect()),
         rows(&known),
+        if others.is_empty() { String::new() } else { wrapped("", &printable(&skips)) },
     ]
     .concat()
 }

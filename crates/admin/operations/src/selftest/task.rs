@@ -37,8 +37,8 @@ pub struct Selftest {
     pub is_disruptive: bool,
     /// Networks to test besides those of the site file and the VMs.
     pub networks: Vec<Network>,
-    /// A shared folder to test besides the pools.
-    pub folder: Option<String>,
+    /// Shared folders to test besides the pools.
+    pub folders: Vec<String>,
 }
 
 type Running<P> = Box<(P, <P as Procedure>::State)>;

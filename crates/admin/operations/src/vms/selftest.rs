@@ -14,7 +14,7 @@ use super::{DiskSpec, LayerWork, PreparedChange, Storage, VmSpec, all_stored, re
 use crate::capacity::set_value;
 use crate::hypervisor::identities;
 use crate::selftest::calls::{CARD_MODEL, Ping, vm_spec};
-use crate::selftest::{MARK, Selftest, VM, has_test_vm};
+use crate::selftest::{MARK, Selftest, VM, has_test_vm, others};
 use crate::{Cluster, Failure};
 
 /// Limit of the bridges and VLANs that are tested.
@@ -27,6 +27,8 @@ pub struct Survey {
     pub findings: Findings,
     /// The type of each pool. A folder that is no pool of the site file has its path as its name.
     pub pool_types: BTreeMap<String, String>,
+    /// The running VMs and resources for whose sake a disruptive test skips steps.
+    pub others: Vec<String>,
 }
 
 fn network_named(name: &str) -> Network {
@@ -113,15 +115,10 @@ impl PreparedChange {
         Ok(all)
     }
 
-    fn survey_pools(
-        &mut self,
-        site: &Site,
-        folder: Option<&str>,
-        survey: &mut Survey,
-    ) -> Result<(), Failure> {
+    fn survey_pools(&mut self, site: &Site, folders: &[String], survey: &mut Survey) -> Result<(), Failure> {
         let named = site.pools.iter().map(|(name, pool)| (name.clone(), pool.folder(), pool.word()));
         let mut places: Vec<(String, String, &str)> = named.collect();
-        for folder in folder.into_iter().chain(self.base.property("vm-folder")) {
+        for folder in folders.iter().map(String::as_str).chain(self.base.property("vm-folder")) {
             if places.iter().all(|(_, known, _)| !std::path::Path::new(folder).starts_with(known)) {
                 places.push((folder.to_owned(), folder.to_owned(), "folder"));
             }
@@ -231,7 +228,7 @@ impl Cluster {
         if !has_test_vm(&change.base) {
             change.must_be_free(VM)?;
         }
-        if request.folder.as_ref().is_some_and(|folder| !folder.starts_with('/')) {
+        if request.folders.iter().any(|folder| !folder.starts_with('/')) {
             return refuse("give the folder for the test VM as an absolute path");
         }
         let (hypervisor, mut survey) = (change.test_hypervisor(), Survey::default());
@@ -256,10 +253,13 @@ impl Cluster {
         if let [only] = &survey.plan.hosts.clone()[..] {
             survey.skip(Check::Migration(only.clone()), "", Cause::SingleHost, "");
         }
+        if request.is_disruptive {
+            survey.others = others(&change.base, &self.running()?.status()?);
+        }
         let site = Site::stored(&change.base).ok().flatten().unwrap_or_default();
         survey.plan.has_snapshots = hypervisor == Hypervisor::Kvm;
         survey.choose_backup_target(&change.base);
-        change.survey_pools(&site, request.folder.as_deref(), &mut survey)?;
+        change.survey_pools(&site, &request.folders, &mut survey)?;
         change.survey_networks(&site, &request.networks, &mut survey)?;
         Ok(survey)
     }

@@ -53,6 +53,19 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
     let refused = fixture.try_run("host1", &format!("{test} --report /run/none/report.md"));
     assert!(refused.contains("no folder /run/none") && !refused.contains("task cancel"), "{refused}");
 
+    run(&format!(
+        "mkdir {shared}/a {shared}/b && hafen crm configure primitive other ocf:heartbeat:Dummy && hafen crm_resource --wait"
+    ));
+    let preview = run(&format!(
+        "hafen selftest --disruptive --dry-run --folder {shared}/a --folder {shared}/b | xargs"
+    ));
+    assert!(
+        [format!("{shared}/a, {shared}/b"), "unless you stop other".to_owned()]
+            .iter()
+            .all(|text| preview.contains(text)),
+        "{preview}"
+    );
+
     run("ip link add br1 up type bridge");
     assert!(fixture.try_run("host1", "hafen selftest --dry-run --bridge br1").ends_with("exit 1"));
     let output = fixture.try_run("host1", &format!("hafen selftest --folder {shared} --bridge br1"));

@@ -75,7 +75,7 @@ fn setup_of(cib: &Cib, host: &str, watchdog_ms: Option<u64>) -> Setup {
 }
 
 /// Returns what a wrong host could take down with it.
-fn others(cib: &Cib, status: &StatusReport) -> Vec<String> {
+pub(crate) fn others(cib: &Cib, status: &StatusReport) -> Vec<String> {
     let has_san = Site::stored(cib).ok().flatten().is_some_and(|site| !site.san_hosts.is_empty());
     let is_spared = |one: &&ResourceReport| match one.virtual_machine {
         true => !(one.id == VM && has_test_vm(cib)),
