@@ -88,6 +88,8 @@ impl Inner {
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Work {
+    /// The end of the action before. `began_ms` is later than the real beginning if the task's host was lost in the first step.
+    due_ms: Option<u64>,
     began_ms: Option<u64>,
     inner: Option<Inner>,
     /// The failure of the inner procedure, which is being undone.
@@ -280,7 +282,8 @@ impl SelftestState {
             }
             Err(failure) => failure_reply(&action, failure.to_string()),
         };
-        let reply = actions::blame_lost_hosts(context.root(), reply, began_ms)?;
+        let reply = run.with_boots_checked(reply);
+        let reply = actions::blame_lost_hosts(context.root(), reply, self.work.due_ms.unwrap_or(began_ms))?;
         let times = match (&action, reply.measured_ms) {
             (Action::Start(host), Some(duration_ms)) => Some((host.clone(), Times::Start { duration_ms })),
             (Action::Migrate { to, .. }, Some(pause_ms)) => {
@@ -300,7 +303,7 @@ impl SelftestState {
         if let Some((host, times)) = times.filter(|_| is_last_round && run.findings.counts()[0] > passed) {
             self.measurements.push(Measurement { host, at_ms: context.now_ms(), times });
         }
-        self.work = Work::default();
+        self.work = Work { due_ms: Some(context.now_ms()), ..Work::default() };
         Ok(Some(Flow::Continue))
     }
 

@@ -228,6 +228,7 @@ impl Run {
 
     /// Records the reply to the present action, and chooses the next.
     pub fn finish(&mut self, reply: Reply) {
+        let reply = self.with_boots_checked(reply);
         let Some(action) = self.queue.pop_front() else { return };
         let has_passed = reply.outcome == Outcome::Passed;
         self.actions_done += 1;
@@ -318,10 +319,17 @@ impl Run {
         }
     }
 
-    fn note_migration(&mut self, from: String, to: String, is_second_try: bool, mut reply: Reply) {
-        if reply.boots.is_some_and(|boots| boots != self.boots) {
-            reply = Reply::of(Outcome::Failed(Cause::NotLive), "");
+    /// Makes the reply of a migration a failure if the VM has booted again.
+    #[must_use]
+    pub fn with_boots_checked(&self, reply: Reply) -> Reply {
+        let has_booted = reply.boots.is_some_and(|boots| boots != self.boots);
+        match self.action() {
+            Some(Action::Migrate { .. }) if has_booted => Reply::of(Outcome::Failed(Cause::NotLive), ""),
+            _ => reply,
         }
+    }
+
+    fn note_migration(&mut self, from: String, to: String, is_second_try: bool, mut reply: Reply) {
         // A migration from a third host shows whether the cause is on the target.
         if reply.outcome == Outcome::Failed(Cause::MigrationFailed) {
             let third = self.started.iter().find(|host| ![&from, &to].contains(host)).cloned();
