@@ -9,26 +9,39 @@ use hafen_system::{HostError, Paths, disk};
 use hafen_vm_config::virtual_machines;
 use hafen_vm_definition::{Hypervisor, VmDefinition};
 
-/// Precedes the configuration's version in a comment at the end of a written file.
+/// Precedes two epochs in a comment at the end of a written file: Pacemaker's, which identifies the switch-over, and Hafen's.
 const STAMP: &str = "from Hafen's configuration ";
 
-fn version_in(text: &str) -> Option<(u64, u64)> {
-    let (admin_epoch, epoch) = text.rsplit_once(STAMP)?.1.split_whitespace().next()?.split_once('.')?;
-    admin_epoch.parse().ok().zip(epoch.parse().ok())
+fn epochs_in(text: &str) -> Option<(u64, u64)> {
+    let (first, last) = text.rsplit_once(STAMP)?.1.split_whitespace().next()?.split_once('.')?;
+    first.parse().ok().zip(last.parse().ok())
+}
+
+/// Returns the stored definition with the UUID of the one in a file. A renamed VM has another id, and no file.
+fn with_same_uuid(cib: &Cib, file: &[u8]) -> Option<VmDefinition> {
+    let uuid = VmDefinition::parse(&String::from_utf8_lossy(file)).ok()?.uuid?;
+    let mut stored =
+        virtual_machines(cib).into_iter().filter_map(|vm| VmDefinition::stored(cib, &vm.id)?.ok());
+    stored.find(|one| one.uuid.as_ref() == Some(&uuid))
 }
 
 /// Writes each definition in `last` to the file that Pacemaker's configuration `first` names, and keeps the old file beside it.
 /// A shared file stays if a host with a newer configuration has written it.
 pub(crate) fn write_back(paths: &Paths, first: &Cib, last: &Cib) -> Result<(), HostError> {
-    let version = (last.version().admin_epoch, last.version().epoch);
+    let epochs = (first.version().epoch, last.version().epoch);
     for vm in virtual_machines(first) {
         let file =
             vm.agent.file_parameter().and_then(|name| first.resource(&vm.id)?.instance_attribute(name));
-        let Some((file, Ok(definition))) = file.zip(VmDefinition::stored(last, &vm.id)) else { continue };
-        let file = fs::canonicalize(paths.at(file)).unwrap_or_else(|_| paths.at(file));
+        let Some(file) = file.map(|file| paths.at(file)) else { continue };
+        let file = fs::canonicalize(&file).unwrap_or(file);
+        let renamed = || with_same_uuid(last, &fs::read(&file).ok()?);
+        let Some(definition) = VmDefinition::stored(last, &vm.id).and_then(Result::ok).or_else(renamed)
+        else {
+            continue;
+        };
         let old = disk::read_optional(&file)?;
-        match old.as_deref().map(|bytes| (bytes, version_in(&String::from_utf8_lossy(bytes)))) {
-            Some((_, Some(written))) if written >= version => continue,
+        match old.as_deref().map(|bytes| (bytes, epochs_in(&String::from_utf8_lossy(bytes)))) {
+            Some((_, Some(written))) if written.0 == epochs.0 && written.1 >= epochs.1 => continue,
             Some((bytes, None)) => {
                 disk::write_whole(&file.with_added_extension("before-cancel"), bytes, 0o600)?
             }
@@ -37,7 +50,7 @@ pub(crate) fn write_back(paths: &Paths, first: &Cib, last: &Cib) -> Result<(), H
         let (open, close) =
             if definition.hypervisor == Hypervisor::Xl { ("#", "") } else { ("<!--", " -->") };
         let text =
-            format!("{}\n{open} {STAMP}{}.{}{close}\n", definition.text.trim_end(), version.0, version.1);
+            format!("{}\n{open} {STAMP}{}.{}{close}\n", definition.text.trim_end(), epochs.0, epochs.1);
         disk::write_whole(&file, text.as_bytes(), 0o600)?;
     }
     Ok(())
@@ -49,7 +62,8 @@ mod tests {
 
     fn domain(disk: &str) -> String {
         format!(
-            "<domain type='kvm'><name>a</name><memory>65536</memory><devices><disk type='file' device='disk'>\
+            "<domain type='kvm'><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid>\
+             <memory>65536</memory><devices><disk type='file' device='disk'>\
              <source file='{disk}'/><target dev='vda'/></disk></devices></domain>"
         )
     }
@@ -85,5 +99,12 @@ mod tests {
             assert_eq!(VmDefinition::parse(&read("/srv/a.xml")).unwrap().disks[0].source, expected);
         }
         assert_eq!(read("/srv/a.xml.before-cancel"), domain("/base"));
+
+        // A later switch-over can have lower epochs, and the VM another id.
+        let renamed = configuration(5, Some("/again")).to_xml().replace(r#"id="a""#, r#"id="b""#);
+        let renamed = renamed.replace("/srv/a.xml", "");
+        assert!(renamed.contains(r#"id="b""#));
+        write_back(&paths, &configuration(3, None), &Cib::parse(&renamed).unwrap()).unwrap();
+        assert_eq!(VmDefinition::parse(&read("/srv/a.xml")).unwrap().disks[0].source, "/again");
     }
 }
