@@ -56,6 +56,8 @@ const OUTPUTS_PER_TURN: usize = 512;
 const BLOCKED_PAUSE: Duration = Duration::from_millis(2);
 /// Interval of the checks of this host's membership, its VMs and the site.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval at which free memory is returned to the kernel.
+const RELEASE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
 pub fn run(
@@ -66,6 +68,7 @@ pub fn run(
     if matches!(config.bus, BusConfig::Corosync { .. }) {
         hafen_sys::raise_thread_priority();
     }
+    hafen_sys::limit_free_memory();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -158,6 +161,7 @@ struct Shell {
     metrics: Metrics,
     /// Time of the next load sample.
     load_due: Instant,
+    release_due: Instant,
     /// Operators' confirmations that a host is off, by request number. They wait for the fence devices' status.
     confirmations: BTreeMap<u64, manual_fence::ManualFenceConfirmation>,
     /// `proceed-without` requests that came right after the start, with their numbers.
@@ -226,6 +230,7 @@ impl Shell {
             metrics: Metrics::start(config)
                 .map_err(DaemonError::system("start", "the thread that measures the host's usage"))?,
             load_due: Instant::now(),
+            release_due: Instant::now(),
             confirmations: BTreeMap::new(),
             deferred: Vec::new(),
             membership_watch: MembershipWatch::start(config),
@@ -298,6 +303,10 @@ impl Shell {
             if let Some(load) = load::read() {
                 self.feed(load);
             }
+        }
+        if instant >= self.release_due {
+            self.release_due = instant + RELEASE_INTERVAL;
+            hafen_sys::release_free_memory();
         }
         self.guests.poll(&self.node, instant);
         self.resume_deferred(instant);
