@@ -10,9 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
 
 use hafen_hypervisor::files::real;
 use hafen_hypervisor::images;
+use hafen_hypervisor::libvirt::identity::Uuid;
 use hafen_operations::hypervisor::{Content, NewFile};
 use hafen_operations::images::StoredImage;
 use hafen_storage::volumes::named;
@@ -29,6 +31,9 @@ const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
 pub(crate) const COPY_BYTES: usize = 1 << 20;
 /// New data leaves a fiftieth of a file system free, or this much. Filling it would pause the VMs on it.
 const SPARE_BYTES_MAXIMUM: u64 = 1 << 30;
+const MARK_PREFIX: &str = ".hafen-";
+/// A marker file is needed for seconds. An older one was left by a session that was killed.
+const MARK_AGE_MAXIMUM: Duration = Duration::from_secs(15 * 60);
 
 /// A file that is removed when this is dropped.
 pub(crate) struct TemporaryFile(pub(crate) PathBuf);
@@ -62,6 +67,23 @@ impl Drop for TemporaryFile {
 /// Returns the folder that gets the marker files for a path, or `None` for a device.
 pub(crate) fn marked_folder(real: &Path) -> Option<&Path> {
     if real.is_dir() { Some(real) } else { real.parent().filter(|_| real.is_file()) }
+}
+
+/// Creates a marker file, and removes abandoned ones. Their age is measured against the new file, since a file server has its own clock.
+fn create_mark(folder: &Path, name: &str) -> io::Result<TemporaryFile> {
+    let (mark, file) = TemporaryFile::create(&folder.join(name))?;
+    let now = file.metadata()?.modified()?;
+    let is_mark = |name: &str| name.strip_prefix(MARK_PREFIX).and_then(Uuid::parse).is_some();
+    let is_abandoned = |found: fs::Metadata| {
+        let age = found.modified().ok().and_then(|modified| now.duration_since(modified).ok());
+        found.is_file() && found.len() == 0 && age.is_some_and(|age| age > MARK_AGE_MAXIMUM)
+    };
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        if entry.file_name().to_str().is_some_and(is_mark) && entry.metadata().is_ok_and(is_abandoned) {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+    Ok(mark)
 }
 
 pub(crate) fn remove(path: &str) -> Result<(), String> {
@@ -153,7 +175,7 @@ pub(crate) struct Files {
 
 impl Files {
     pub(crate) fn mark(&mut self, needs: &[Requirement], name: &str) -> Result<(), String> {
-        if !name.starts_with(".hafen-") || name.contains('/') {
+        if !name.starts_with(MARK_PREFIX) || name.contains('/') {
             return Err(format!("'{name}' is not the name of a mark"));
         }
         self.marks.clear();
@@ -165,8 +187,7 @@ impl Files {
             let layers = images::layers(&image, needs.contains(&Requirement::Qcow(path.clone())));
             for folder in layers.iter().flat_map(images::Layer::files).filter_map(|file| marked_folder(file))
             {
-                let mark = || TemporaryFile::create(&folder.join(name)).map(|(mark, _)| mark);
-                self.marks.entry(folder.to_owned()).or_insert_with(mark);
+                self.marks.entry(folder.to_owned()).or_insert_with(|| create_mark(folder, name));
             }
         }
         Ok(())
@@ -338,6 +359,32 @@ mod tests {
         let scratch =
             TemporaryFile::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
         assert_eq!(fs::metadata(&scratch.0).expect("a file").mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn marking_a_folder_removes_only_the_marks_of_killed_sessions() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let mark = |digit: u8| format!(".hafen-{digit}0000000-0000-4000-8000-000000000000");
+        let hour = Duration::from_secs(3600);
+        let kept = [
+            (mark(1), "", Duration::ZERO),
+            (mark(2), "data", hour),
+            (format!("{}.stage", mark(3)), "", hour),
+            (".hafen-lock-test-1".to_owned(), "", hour),
+        ];
+        for (name, text, age) in kept.iter().chain(&[(mark(4), "", hour)]) {
+            let path = folder.path().join(name);
+            fs::write(&path, text).expect("written");
+            let file = File::open(path).expect("it opens");
+            file.set_modified(file.metadata().and_then(|file| file.modified()).expect("a time") - *age)
+                .expect("set");
+        }
+        let needs = [Requirement::Path(PathRole::Folder, folder.path().display().to_string())];
+        Files::default().mark(&needs, &mark(5)).expect("marked");
+        let left = fs::read_dir(folder.path()).expect("a folder").flatten();
+        let mut left: Vec<_> = left.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect();
+        left.sort();
+        assert_eq!(left, kept.map(|(name, ..)| name));
     }
 
     #[test]
