@@ -25,6 +25,27 @@ fn with_same_uuid(cib: &Cib, file: &[u8]) -> Option<VmDefinition> {
     stored.find(|one| one.uuid.as_ref() == Some(&uuid))
 }
 
+/// Fails if [`write_back`] might leave a file with outdated disks. Pacemaker would start the VM without its latest data.
+pub(crate) fn must_be_known(first: &Cib, last: Option<&Cib>) -> Result<(), HostError> {
+    let is_damaged =
+        |cib: &Cib, id: &str| VmDefinition::stored(cib, id).is_some_and(|stored| stored.is_err());
+    let (what, first_choice) = match last {
+        _ if !virtual_machines(first).iter().any(|vm| vm.agent.file_parameter().is_some()) => return Ok(()),
+        None => ("Hafen's configuration cannot be read".to_owned(), "Start this host's daemon".to_owned()),
+        Some(last) => match virtual_machines(last).into_iter().find(|vm| is_damaged(last, &vm.id)) {
+            Some(vm) => (
+                format!("the definition of {} is damaged", vm.id),
+                "Restore it with 'hafen config undo'".to_owned(),
+            ),
+            None => return Ok(()),
+        },
+    };
+    Err(HostError::state(
+        format!("{what}, so Pacemaker might start a VM from a file that names outdated disks"),
+        format!("{first_choice}. Or compare the disks in the VMs' files with those in use, and add --force"),
+    ))
+}
+
 /// Writes each definition in `last` to the file that Pacemaker's configuration `first` names, and keeps the old file beside it.
 /// A shared file stays if a host with a newer configuration has written it.
 pub(crate) fn write_back(paths: &Paths, first: &Cib, last: &Cib) -> Result<(), HostError> {
@@ -81,6 +102,18 @@ mod tests {
             </primitive></resources></configuration></cib>"#
         ))
         .unwrap()
+    }
+
+    #[test]
+    fn an_unknown_definition_is_an_obstacle_if_pacemaker_has_vms() {
+        let (first, intact) = (configuration(1, None), configuration(2, Some("/top")));
+        let damaged = Cib::parse(
+            &intact.to_xml().replace(r#"name="definition" value=""#, r#"name="definition" value="?"#),
+        );
+        let refusal = |first: &Cib, last| must_be_known(first, last).err().map(|error| error.to_string());
+        assert_eq!((refusal(&first, Some(&intact)), refusal(&Cib::new(), None)), (None, None));
+        assert!(refusal(&first, None).unwrap().contains("cannot be read"));
+        assert!(refusal(&first, damaged.as_ref().ok()).unwrap().contains("of a is damaged"));
     }
 
     #[test]

@@ -157,8 +157,8 @@ pub fn join(host: &Host, options: &join::JoinOptions) -> Result<(), HostError> {
 /// # Errors
 ///
 /// Hafen is not in maintenance mode, Pacemaker is not installed, or a VM's definition cannot be written from `last`, which is
-/// Hafen's configuration.
-pub fn cancel(host: &Host, last: Option<&Cib>) -> Result<Option<PathBuf>, HostError> {
+/// Hafen's configuration. With `force`, a definition that is not known is no error.
+pub fn cancel(host: &Host, last: Option<&Cib>, force: bool) -> Result<Option<PathBuf>, HostError> {
     let _lock = host.lock()?;
     if interrupted(host, SetupCommand::SwitchOver)?.is_none()
         && let Err(error) = must_have_begun(host)
@@ -176,6 +176,11 @@ pub fn cancel(host: &Host, last: Option<&Cib>) -> Result<Option<PathBuf>, HostEr
             "First run 'hafen crm configure property maintenance-mode=true'",
         ));
     }
+    let first = first_configuration(host).ok();
+    // No VM can be imported before the switch-over is finished.
+    if let Some(first) = first.as_ref().filter(|_| !force && !host.paths.at(UNFINISHED).exists()) {
+        definitions::must_be_known(first, last)?;
+    }
     host.services.stop(Service::Hafen)?;
     if runs() {
         return Err(HostError::state(
@@ -183,7 +188,7 @@ pub fn cancel(host: &Host, last: Option<&Cib>) -> Result<Option<PathBuf>, HostEr
             "Stop it with 'hafen pacemakerd -S', then run this command again",
         ));
     }
-    if let Some((first, last)) = first_configuration(host).ok().zip(last) {
+    if let Some((first, last)) = first.zip(last) {
         definitions::write_back(&host.paths, &first, last)?;
     }
     let kept = leave::put_own_files_aside(host, &[])?;

@@ -109,7 +109,11 @@ pub(crate) enum SwitchOverCommand {
     ///
     /// Pacemaker starts with the configuration that it had when it was stopped. What was changed in Hafen is shown, and saved in a file.
     /// Its nodes stay in maintenance until this command finds it running on all hosts.
-    Cancel,
+    Cancel {
+        /// Go on although a VM's current definition cannot be written to its file
+        #[arg(long)]
+        force: bool,
+    },
     /// End a Pacemaker that was started beside Hafen. Resources keep running
     KillPacemaker,
 }

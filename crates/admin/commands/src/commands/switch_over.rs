@@ -69,7 +69,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) ->
             outln!("To replace Pacemaker's tools, install the package hafen-pacemaker on each host.");
             outln!("If the hosts use libvirt, set up live migration: hafen vm setup");
         }
-        SwitchOverCommand::Cancel => cancel(&host, connection)?,
+        SwitchOverCommand::Cancel { force } => cancel(&host, connection, force)?,
         SwitchOverCommand::KillPacemaker => {
             if !host.paths.daemon_json().exists() {
                 let what = format!("{} does not belong to Hafen, and its cluster would fence it", host.name);
@@ -84,14 +84,14 @@ pub(super) fn run(command: SwitchOverCommand, connection: &ConnectionOptions) ->
     Ok(ExitCode::SUCCESS)
 }
 
-fn cancel(host: &Host, connection: &ConnectionOptions) -> anyhow::Result<()> {
+fn cancel(host: &Host, connection: &ConnectionOptions, force: bool) -> anyhow::Result<()> {
     let shown = |mut cib: Cib| {
         cib.set_property(MAINTENANCE, "true");
         hafen_crm_language::show(&cib, &hafen_crm_language::Filter::default())
     };
     let first = hafen_switch_over::first_configuration(host).ok().map(shown);
     let last = first.as_ref().and_then(|_| last_configuration(host, connection));
-    let kept = hafen_switch_over::cancel(host, last.as_ref())?;
+    let kept = hafen_switch_over::cancel(host, last.as_ref(), force)?;
     super::setup::close_channel(host);
     outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
     if let Some(folder) = kept {
