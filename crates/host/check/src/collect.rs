@@ -74,6 +74,9 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> CheckInp
     situation.vms = LibvirtSurvey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation.cabling = crate::switches::collect(host, &nodes, &situation);
     crate::dlm::collect(host, &nodes, &mut situation);
+    if let Some(cib) = &situation.cib {
+        situation.prerequisites = crate::prerequisites::collect(host, &nodes, cib);
+    }
     situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
 }

@@ -17,6 +17,7 @@ mod hosts;
 mod links;
 mod patterns;
 mod pitfalls;
+pub mod prerequisites;
 mod quorum;
 mod rights;
 mod self_fencing;
@@ -219,6 +220,7 @@ pub struct CheckInput {
     pub dlm: BTreeMap<String, hafen_peer::request::links::DlmFacts>,
     /// The reasons why the DLM cannot connect the hosts over SCTP.
     pub sctp_faults: Vec<hafen_membership::link::sctp::SctpFault>,
+    pub prerequisites: prerequisites::Prerequisites,
     /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }
@@ -293,6 +295,9 @@ pub fn judge(situation: &CheckInput) -> Vec<CheckResult> {
     quorum::judge(situation, &mut lines);
     self_fencing::judge(situation, &mut lines);
     vms::judge(situation, &mut lines);
+    if let Some(cib) = &situation.cib {
+        prerequisites::judge(&situation.prerequisites, cib, &mut lines);
+    }
     health::judge(situation, &mut lines);
     backups::judge(situation, &mut lines);
     site(situation, &mut lines);

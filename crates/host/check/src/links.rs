@@ -11,9 +11,6 @@ use hafen_system::corosync_links::LinkState;
 
 use crate::{CheckInput, CheckResults, HostResponse, Topic};
 
-/// Corosync's default port for its first link.
-const COROSYNC_PORT: u16 = 5405;
-
 pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     let Some(conf) = &situation.conf else {
         without_cluster(situation, lines);
@@ -152,7 +149,7 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
             if is_off(link.to) {
                 continue;
             }
-            let port = udp_port(conf, link.link);
+            let port = conf.link_port(link.link);
             let to = name(link.to);
             let (way, hint) = match disk_of(conf, link.link) {
                 Some(path) => (format!("through the lease disk {path}"), disk_hint(&path)),
@@ -183,11 +180,6 @@ fn udp(situation: &CheckInput, conf: &CorosyncConf, lines: &mut CheckResults) {
 
 fn is_silent(situation: &CheckInput, host: &str) -> bool {
     matches!(situation.others.get(host), Some(HostResponse::Silent { .. }))
-}
-
-fn udp_port(conf: &CorosyncConf, link: u8) -> u16 {
-    let named = conf.link_option(link, "mcastport").and_then(|text| text.parse().ok());
-    named.unwrap_or(COROSYNC_PORT + u16::from(link))
 }
 
 /// Returns the interface that a host uses for a link.

@@ -1,13 +1,53 @@
 //! Checks for configurations that the cluster accepts, but that can run a VM twice or cost a host.
 
+use std::collections::BTreeSet;
+
 use hafen_cib::Cib;
+use hafen_cib::views::{Constraint, Resource};
 use hafen_fix::Fix;
 use hafen_operations::{cordoned_hosts, duplicate_vms, watchdogs_in_maintenance};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
 use crate::{CheckResults, Level, Topic, names};
 
+/// Number of probe results from remote nodes that take about 100 MB on each host.
+const REMOTE_PROBES_MAXIMUM: usize = 15_000;
+
+/// Returns the number of probes on remote nodes and guest nodes, of the resources that have no `resource-discovery`.
+fn remote_probes(cib: &Cib) -> usize {
+    let is_node = |one: &Resource<'_>| one.agent_type() == "remote" || one.meta("remote-node").is_some();
+    let limited: BTreeSet<Option<&str>> = cib
+        .configured_constraints()
+        .filter_map(|constraint| match constraint {
+            Constraint::Location(one) => Some(one),
+            _ => None,
+        })
+        .filter(|one| one.0.attribute("resource-discovery").is_some_and(|value| value != "always"))
+        .map(|one| one.resource())
+        .collect();
+    // A constraint with a pattern or a set may cover any resource.
+    if limited.contains(&None) {
+        return 0;
+    }
+    let is_probed = |one: &Resource<'_>| {
+        let mut family = std::iter::successors(Some(*one), |one| one.parent());
+        !is_node(one) && one.class() != "stonith" && !family.any(|one| limited.contains(&Some(one.id())))
+    };
+    cib.primitives().filter(is_node).count() * cib.primitives().filter(is_probed).count()
+}
+
 pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
+    let probes = remote_probes(cib);
+    if probes > REMOTE_PROBES_MAXIMUM {
+        let what = format!(
+            "each resource is probed on each remote node, and the {probes} results take much memory on every host"
+        );
+        lines.warning(
+            Topic::Hosts,
+            what,
+            "Give the resources location constraints with `resource-discovery=exclusive`",
+        );
+    }
     for one in duplicate_vms(cib) {
         let level = if one.is_certain { Level::Error } else { Level::Warning };
         lines.add(Topic::Vms, level, one.what, "If both resources are for one VM, stop both, and delete one");
@@ -64,6 +104,32 @@ mod tests {
         assert_eq!(levels(&with(&[web, web])), [Level::Error]);
         assert_eq!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/web.cfg"]])), [Level::Warning]);
         assert!(levels(&with(&[web, ["hafen", "xen", "xmfile", "/etc/xen/db.cfg"]])).is_empty());
+    }
+
+    #[test]
+    fn the_probes_of_many_resources_on_many_remote_nodes_are_reported() {
+        let cluster = |count: usize, constraints: &str| {
+            let all = |kind: &str| {
+                let one = |number| {
+                    format!(
+                        r#"<primitive id="{kind}{number}" class="ocf" provider="pacemaker" type="{kind}"/>"#
+                    )
+                };
+                (0..count).map(one).collect::<Vec<_>>().concat()
+            };
+            let resources =
+                format!(r#"<resources>{}<group id="g">{}</group></resources>"#, all("remote"), all("Dummy"));
+            let xml = format!(
+                "<cib><configuration>{resources}<constraints>{constraints}</constraints></configuration></cib>"
+            );
+            levels(&Cib::parse(&xml).expect("a CIB"))
+        };
+        let exclusive =
+            r#"<rsc_location id="l" rsc="g" node="remote0" score="1" resource-discovery="exclusive"/>"#;
+        assert_eq!(
+            [cluster(100, ""), cluster(200, ""), cluster(200, exclusive)],
+            [vec![], vec![Level::Warning], vec![]]
+        );
     }
 
     #[test]

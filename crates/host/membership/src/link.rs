@@ -6,6 +6,7 @@ pub mod fallback;
 pub mod list;
 pub mod remove;
 pub mod sctp;
+pub mod udp;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -22,6 +22,8 @@ use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::services::Service;
 use hafen_system::{Host, HostError, Paths, corosync_links, disk};
 
+use crate::link::udp;
+
 /// Timeout of a TCP connect. It covers a lost first packet, which is retransmitted after a second.
 const REACH_TIMEOUT: Duration = Duration::from_millis(2500);
 /// Timeout for a reply.
@@ -32,7 +34,7 @@ const STEADY: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The hint that follows the message about a host that stays out.
-pub const HINT: &str = "Repair the network between them: it then joins by itself";
+pub const HINT: &str = "Repair the network or the firewall between them: it then joins by itself";
 /// Timeout for Corosync to exit.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -54,7 +56,7 @@ pub fn check(host: &Host) -> Result<(), HostError> {
     remember(host, &reason)?;
     Err(HostError::state(
         format!("this host {reason}"),
-        "Repair the network between them. Corosync then starts by itself",
+        "Repair the network or the firewall between them. Corosync then starts by itself",
     ))
 }
 
@@ -162,14 +164,17 @@ fn remember(host: &Host, reason: &str) -> Result<(), HostError> {
 fn obstacle(host: &Host) -> Result<Option<String>, HostError> {
     let conf = host.corosync_conf()?;
     let others = host.others(&conf);
-    let (mut reached, mut unreached) = reach(host, &others);
+    let credentials = host.credentials();
+    let is_blocked =
+        |node: &NodeEntry| credentials.as_ref().is_ok_and(|own| udp::is_blocked(host, own, &conf, node));
+    let (mut reached, mut unreached) = partition(&others, |node| is_reached(host, node) && !is_blocked(node));
     // A firewall may block only the peer port, so a connected Corosync link counts as reachable.
     let links = corosync_links::links(host);
     let is_linked = |node: &NodeEntry| links.iter().any(|link| link.to == node.id && link.connected);
     reached.extend(unreached.extract_if(.., |node| is_linked(node)));
     let own = conf.node(&host.name).map(|node| node.id);
     let (Some(own), false, false) = (own, reached.is_empty(), unreached.is_empty()) else { return Ok(None) };
-    let answers = ask_all(host, &host.credentials()?, &reached, &GetHostFacts {}, TIMEOUT);
+    let answers = ask_all(host, &credentials?, &reached, &GetHostFacts {}, TIMEOUT);
     let facts = answers.into_values().flatten().map(|facts| *facts);
     Ok(judge(own, &facts.collect::<Vec<_>>(), &unreached))
 }
@@ -211,12 +216,14 @@ fn judge(own: u32, reached: &[HostFacts], unreached: &[NodeEntry]) -> Option<Str
     })
 }
 
-/// Splits the hosts into those that are reachable on at least one link, and the rest.
-fn reach(host: &Host, others: &[NodeEntry]) -> (Vec<NodeEntry>, Vec<NodeEntry>) {
-    let mut found = (Vec::new(), Vec::new());
+/// Tests the hosts in parallel. Returns those that pass, and the rest.
+fn partition(
+    others: &[NodeEntry],
+    test: impl Fn(&NodeEntry) -> bool + Sync,
+) -> (Vec<NodeEntry>, Vec<NodeEntry>) {
+    let (mut found, test) = ((Vec::new(), Vec::new()), &test);
     thread::scope(|scope| {
-        let asked: Vec<_> =
-            others.iter().map(|node| (node, scope.spawn(move || is_reached(host, node)))).collect();
+        let asked: Vec<_> = others.iter().map(|node| (node, scope.spawn(move || test(node)))).collect();
         for (node, thread) in asked {
             let list = if thread.join().unwrap_or(false) { &mut found.0 } else { &mut found.1 };
             list.push(node.clone());
@@ -225,6 +232,7 @@ fn reach(host: &Host, others: &[NodeEntry]) -> (Vec<NodeEntry>, Vec<NodeEntry>) 
     found
 }
 
+/// Whether TCP reaches a host on at least one link.
 fn is_reached(host: &Host, node: &NodeEntry) -> bool {
     // A refused connection proves that the host is reachable.
     let connects = |address: &SocketAddr| match TcpStream::connect_timeout(address, REACH_TIMEOUT) {

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use hafen_check::host_facts;
+use hafen_check::{host_facts, prerequisites};
 use hafen_membership::{change, leave, measure, offer, renewal, running, switch_over_state, synced_files};
 use hafen_peer::calls::{self, Configuration, HelloReply};
 use hafen_peer::{Call, PeerAccess};
@@ -47,6 +47,8 @@ fn add_checks(methods: &mut Methods) {
     });
     add(methods, |host, _: calls::GetHostFacts| Ok(Box::new(host_facts::gather(host))));
     add(methods, |host, _: calls::GetRunningConfig| Ok(running::gather(host)));
+    add(methods, prerequisites::find_missing_images);
+    add(methods, prerequisites::test_ssh_logins);
     methods.add(|_: calls::ServesRemoteNodes| Ok(()));
     methods.add_with_state(|context, calls::DeliverAlert { target, message }| {
         let cib =
@@ -86,6 +88,7 @@ fn add_membership(methods: &mut Methods) {
     add(methods, hafen_membership::link::states);
     add(methods, hafen_membership::link::dlm::facts);
     add(methods, hafen_membership::link::sctp::probe);
+    add(methods, hafen_membership::link::udp::probe);
     add(methods, hafen_membership::quorum_device::step);
     add(methods, |host, _: calls::GetRenewal| renewal::state(host));
     add(methods, |host, calls::RenewCertificates { step }| {

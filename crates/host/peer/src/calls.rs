@@ -1,6 +1,6 @@
 //! The methods of the peer service, which one cluster host calls on another.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use hafen_site_config::SiteFacts;
 use hafen_system::corosync_links::LinkState;
 use serde::{Deserialize, Serialize};
 
-use crate::request::facts::{HostFacts, LinkMeasure, RunningConfig};
+use crate::request::facts::{ContainerImage, HostFacts, LinkMeasure, RunningConfig};
 use crate::request::links::{Cabling, DlmFacts, QuorumDeviceStep, SctpProbe};
 use crate::request::site::{DrbdAction, NetworkChangePhase, WorkRequest};
 use crate::request::vm::{LibvirtOptions, LibvirtOutcome, LockTest, ManagedVm, VmFacts};
@@ -27,6 +27,10 @@ const SITE_WORK_TIMEOUT: Duration = Duration::from_secs(900);
 const REPLICA_SIZE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for the state of Corosync's links.
 const LINKS_TIMEOUT: Duration = Duration::from_secs(30);
+/// Timeout of the test of one link. Short, because Corosync's start waits for it.
+const UDP_TIMEOUT: Duration = Duration::from_secs(6);
+/// Timeout of the tests of what resources need.
+const PREREQUISITES_TIMEOUT: Duration = Duration::from_secs(90);
 /// Timeout of a step for the quorum device, which may start or stop a service.
 const QUORUM_DEVICE_TIMEOUT: Duration = Duration::from_secs(200);
 /// Timeout for the phase of a network change. Short, because the host is often away.
@@ -43,6 +47,10 @@ hafen_rpc::calls! {
     "peer.facts" => GetHostFacts {} -> Box<HostFacts>;
     /// Returns the configuration that Corosync and the daemon are running with.
     "peer.running" => GetRunningConfig {} -> RunningConfig;
+    /// Returns those of the images that the host would have to pull.
+    "peer.missing-images" => FindMissingImages { images: BTreeSet<ContainerImage> } -> BTreeSet<ContainerImage>, timeout = PREREQUISITES_TIMEOUT;
+    /// Tries root's ssh to these hosts, each at its address for migrations, and returns the errors. `None` without Xen.
+    "peer.test-ssh" => TestSshLogins { targets: BTreeMap<String, Option<IpAddr>> } -> Option<BTreeMap<String, String>>, timeout = PREREQUISITES_TIMEOUT;
     /// Does nothing. A host that has this method manages remote nodes.
     "peer.serves-remote-nodes" => ServesRemoteNodes {} -> ();
     /// Delivers an alert to the target of this name.
@@ -79,6 +87,8 @@ hafen_rpc::calls! {
     "corosync.remove-host" => RemoveHost { host: String } -> ();
     /// Returns the state of Corosync's links. A host that has this method knows fallback links.
     "corosync.links" => GetLinkStates {} -> Vec<LinkState>, timeout = LINKS_TIMEOUT;
+    /// Sends datagrams to the caller's address, and returns whether the caller's arrive. Both use this port.
+    "corosync.probe-udp" => ProbeUdp { caller: IpAddr, callee: IpAddr, port: u16 } -> bool, timeout = UDP_TIMEOUT;
     /// Returns the facts of the host's DLM, if it runs.
     "dlm.facts" => GetDlmFacts {} -> Option<DlmFacts>, timeout = LINKS_TIMEOUT;
     /// Loads the kernel's SCTP, and tests whether that reaches the DLM's port at these addresses.

@@ -80,6 +80,22 @@ pub fn ask_all<C: Call<Reply: Send> + Sync>(
     on_all(host, credentials, nodes, |client| client.ask(call, timeout))
 }
 
+/// Makes a call on these hosts, with `local` for this one. Those that do not answer, or have an older release, are left out.
+pub fn answers_of<C: Call<Reply: Send> + Sync>(
+    host: &Host,
+    nodes: &[NodeEntry],
+    call: C,
+    local: fn(&Host, C) -> Result<C::Reply, HostError>,
+) -> BTreeMap<String, C::Reply> {
+    let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
+    let asked = host.credentials().map(|credentials| ask_all(host, &credentials, &others, &call, C::TIMEOUT));
+    let mut all = asked.unwrap_or_default();
+    if others.len() < nodes.len() {
+        all.insert(host.name.clone(), local(host, call));
+    }
+    all.into_iter().filter_map(|(name, answer)| Some((name, answer.ok()?))).collect()
+}
+
 /// Connects to these hosts in parallel, and runs `exchange` on each connection. Returns the results by host name.
 pub fn on_all<T: Send>(
     host: &Host,

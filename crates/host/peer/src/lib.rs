@@ -28,7 +28,7 @@ pub mod wire;
 
 pub use client::{PeerAddress, PeerClient, timed_out};
 pub use hafen_rpc::Call;
-pub use hosts::{PeerAccess, ask_all, on_all};
+pub use hosts::{PeerAccess, answers_of, ask_all, on_all};
 pub use listener::{AcceptedStream, Handler, NonMemberStatus, PeerPort, StreamConnector, not_a_member};
 pub use tls::{CONSOLE_ALPN, Credentials, JOIN_ALPN, PEER_ALPN, REMOTE_ALPN, RPC_ALPN, STREAM_ALPN};
 pub use wire::FRAME_BYTES_MAXIMUM;

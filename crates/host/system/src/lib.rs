@@ -16,7 +16,9 @@ mod paths;
 pub mod roster;
 pub mod sctp;
 pub mod services;
+pub mod ssh;
 pub mod surroundings;
+pub mod udp;
 pub mod update;
 pub mod watchdogs;
 

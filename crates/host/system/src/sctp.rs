@@ -60,11 +60,10 @@ fn init(port: u16, tag: u32) -> Vec<u8> {
     packet
 }
 
-/// Whether a packet from a raw socket answers [`init`]. Only with IPv4 does it begin with the IP header.
+/// Whether a packet from a raw socket answers [`init`].
 fn is_reply(packet: &[u8], is_ipv4: bool, port: u16, tag: u32) -> bool {
-    let start = packet.first().filter(|_| is_ipv4).map_or(0, |byte| usize::from(byte & 0x0f) * 4);
     let wanted: [&[u8]; 3] = [&port.to_be_bytes(), &SOURCE_PORT.to_be_bytes(), &tag.to_be_bytes()];
-    packet.get(start..).is_some_and(|rest| rest.starts_with(&wanted.concat()))
+    crate::udp::payload(packet, is_ipv4).starts_with(&wanted.concat())
 }
 
 /// Whether the host with this address answers on an SCTP port.

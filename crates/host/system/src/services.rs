@@ -87,6 +87,12 @@ pub struct ToolOutput {
     output_bytes: usize,
 }
 
+impl ToolOutput {
+    pub fn standard_output(&self) -> &str {
+        &self.text[..self.output_bytes]
+    }
+}
+
 impl Services {
     /// Detects this host's service manager.
     ///

@@ -252,6 +252,7 @@ scenarios! {
     daemon_killed: "net-daemon-killed",
     partition_of_three: "net-partition-three",
     two_that_do_not_reach_each_other: "net-blind-pair",
+    udp_blocked_between_two: "net-udp-blocked",
     switch_restarts: "net-switch-restarts",
     full_partition_of_two: "net-partition-two",
     full_quorum_lost: "net-quorum-lost",

@@ -3,29 +3,13 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use hafen_peer::answers_of;
 use hafen_peer::calls::GetDlmFacts;
 use hafen_peer::request::links::DlmFacts;
-use hafen_peer::{Call, PeerAccess, ask_all};
 use hafen_system::corosync_conf::NodeEntry;
 use hafen_system::dlm::{self, RunningDlm};
 use hafen_system::network::resolve;
 use hafen_system::{Host, HostError};
-
-/// Makes a call on these hosts. Those that do not answer, or have an older release, are left out.
-pub(super) fn answers<C: Call<Reply: Send> + Sync>(
-    host: &Host,
-    nodes: &[NodeEntry],
-    call: C,
-    local: fn(&Host, C) -> Result<C::Reply, HostError>,
-) -> BTreeMap<String, C::Reply> {
-    let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
-    let asked = host.credentials().map(|credentials| ask_all(host, &credentials, &others, &call, C::TIMEOUT));
-    let mut all = asked.unwrap_or_default();
-    if others.len() < nodes.len() {
-        all.insert(host.name.clone(), local(host, call));
-    }
-    all.into_iter().filter_map(|(name, answer)| Some((name, answer.ok()?))).collect()
-}
 
 /// Returns the facts of this host's DLM, if it runs.
 pub fn facts(host: &Host, _: GetDlmFacts) -> Result<Option<DlmFacts>, HostError> {
@@ -53,7 +37,7 @@ fn compare(running: &RunningDlm, of_links: &[IpAddr], present: &[IpAddr]) -> Dlm
 
 /// Returns the facts of those of these hosts that run the DLM.
 pub fn facts_of(host: &Host, nodes: &[NodeEntry]) -> BTreeMap<String, DlmFacts> {
-    let all = answers(host, nodes, GetDlmFacts {}, facts);
+    let all = answers_of(host, nodes, GetDlmFacts {}, facts);
     all.into_iter().filter_map(|(name, found)| Some((name, found?))).collect()
 }
 

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::thread;
 
+use hafen_peer::answers_of;
 use hafen_peer::calls::{GetLinkStates, ProbeSctp};
 use hafen_peer::request::links::SctpProbe;
 use hafen_system::corosync_conf::{CorosyncConf, FallbackKind, NodeEntry};
@@ -14,7 +15,6 @@ use hafen_system::corosync_links::LinkState;
 use hafen_system::network::resolve;
 use hafen_system::{Host, HostError, sctp};
 
-use super::dlm::answers;
 use super::{is_dlm, states};
 use crate::running;
 
@@ -80,7 +80,7 @@ pub fn faults(host: &Host, nodes: &[NodeEntry], links: &[u8]) -> Vec<SctpFault> 
     if nodes.len() < 2 {
         return Vec::new();
     }
-    find_faults(nodes, links, |addresses| answers(host, nodes, ProbeSctp { addresses }, probe))
+    find_faults(nodes, links, |addresses| answers_of(host, nodes, ProbeSctp { addresses }, probe))
 }
 
 /// `ask` has all hosts test some addresses.
@@ -134,7 +134,7 @@ fn require(host: &Host, conf: &CorosyncConf, links: &[u8]) -> Result<(), HostErr
     if found.is_empty() {
         return Ok(());
     }
-    let seen = answers(host, &nodes, GetLinkStates {}, states);
+    let seen = answers_of(host, &nodes, GetLinkStates {}, states);
     match found.iter().find(|fault| !is_down(fault, conf, &seen)).map(SctpFault::texts) {
         Some((what, hint)) => Err(HostError::state(what, hint)),
         None => Ok(()),

@@ -10,15 +10,6 @@ use serde_json::Value;
 
 use super::vm::VmContext;
 
-/// With these options ssh never prompts, and detects a dead target. It does not share its connection, so that ends with the
-/// process.
-const SSH_OPTIONS: [&str; 5] = [
-    "-oBatchMode=yes",
-    "-oConnectTimeout=20",
-    "-oServerAliveInterval=5",
-    "-oServerAliveCountMax=4",
-    "-oControlPath=none",
-];
 /// Separates the parts of the target's output. Login scripts may print something before the first.
 const SEPARATOR: &str = "//hafen//";
 
@@ -56,14 +47,7 @@ pub(super) fn login(vm: &VmContext<'_>, node: &str) -> Result<Login, AgentError>
     if !is_plain || address.is_empty() || address.starts_with('-') {
         return Err(vm.error(&format!("cannot migrate to '{address}': that is no host name or address")));
     }
-    // The host name still selects the host key and the ssh settings.
-    let redirect = in_network
-        .into_iter()
-        .flat_map(|to| [format!("-oHostName={to}"), format!("-oHostKeyAlias={address}")]);
-    Ok(Login {
-        options: SSH_OPTIONS.iter().map(|option| (*option).to_owned()).chain(redirect).collect(),
-        address,
-    })
+    Ok(Login { options: hafen_system::ssh::options(&address, in_network), address })
 }
 
 /// A path that must exist on the target, and the error text if it does not.

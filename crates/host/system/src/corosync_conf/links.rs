@@ -9,6 +9,8 @@ pub use hafen_operations::fallback_links::FallbackKind;
 
 use super::{CorosyncConf, Item, LINKS_MAXIMUM, Section};
 
+/// Corosync's default port for its first link.
+const FIRST_PORT: u16 = 5405;
 const SECTION: &str = "hafen";
 const DISK_PATH: &str = "disk_path";
 const DISK_ID: &str = "disk_id";
@@ -132,6 +134,12 @@ impl CorosyncConf {
     pub fn link_option(&self, link: u8, key: &str) -> Option<&str> {
         let mut interfaces = self.root.sections("totem").flat_map(|totem| totem.sections("interface"));
         interfaces.find(|one| is_interface_of(one, link))?.get(key)
+    }
+
+    /// Returns the UDP port of a link.
+    pub fn link_port(&self, link: u8) -> u16 {
+        let named = self.link_option(link, "mcastport").and_then(|text| text.parse().ok());
+        named.unwrap_or(FIRST_PORT + u16::from(link))
     }
 
     /// Sets an option in a link's `interface` section, which is added if it is missing.

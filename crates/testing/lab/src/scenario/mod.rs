@@ -83,7 +83,7 @@ macro_rules! built_in {
 }
 
 /// The scenarios that are embedded in the executable.
-const BUILT_IN: [BuiltIn; 36] = [
+const BUILT_IN: [BuiltIn; 37] = [
     built_in!("failover", "commands", "events"),
     built_in!("migrate", "commands", "events"),
     built_in!("daemon-killed", "commands", "events"),
@@ -105,6 +105,7 @@ const BUILT_IN: [BuiltIn; 36] = [
     built_in!("net-daemon-killed", "stand", "commands", "events"),
     built_in!("net-partition-three", "stand", "commands", "events"),
     built_in!("net-blind-pair", "stand", "commands", "events"),
+    built_in!("net-udp-blocked", "stand", "commands", "events"),
     built_in!("net-switch-restarts", "stand", "commands", "events"),
     built_in!("net-partition-two", "stand", "commands", "events"),
     built_in!("net-quorum-lost", "stand", "commands", "events"),

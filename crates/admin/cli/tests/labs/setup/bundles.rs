@@ -147,6 +147,17 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     assert_eq!(shell(&lab, "host2", "crm_attribute -n db_REPL_INFO -G -q"), first);
     assert_eq!(shell(&lab, "host2", &format!("crm_attribute -l reboot -N {first} -n master-db -G -q")), "10");
 
+    let missing_image =
+        || output_of(&lab, "host1", "hafen check").contains("the image of box is missing on host3,");
+    assert!(!missing_image());
+    does(
+        &lab,
+        "host3",
+        "podman tag localhost/small localhost/kept && podman untag localhost/kept localhost/small",
+    );
+    assert!(missing_image());
+    does(&lab, "host3", "podman tag localhost/kept localhost/small");
+
     assert!(does(&lab, "host2", "hafen explain box").contains("db:0 runs"));
     assert!(does(&lab, "host2", "hafen budget box-1").contains("stop of box-podman-1"));
     assert!(!does(&lab, "host2", "hafen capacity").contains("box-0"));
