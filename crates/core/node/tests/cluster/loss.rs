@@ -100,6 +100,20 @@ fn a_host_without_quorum_stops_what_it_runs_within_seconds() {
 }
 
 #[test]
+fn the_status_announces_a_stop_for_lack_of_quorum_only_if_it_follows() {
+    for is_in_maintenance in [false, true] {
+        let (mut world, host) = running(VMS);
+        world.ask(host, property("maintenance-mode", &is_in_maintenance.to_string()));
+        world.pass(5_000);
+        world.sequencer(Input::Isolate(HostId(host)));
+        world.until("quorum is lost", |world| !world.node(host).report().quorate);
+        let is_announced = world.status(host).stops_in_seconds.is_some();
+        world.pass(60_000);
+        assert_eq!([is_announced, stopped(&world, host)], [!is_in_maintenance; 2], "{}", world.story());
+    }
+}
+
+#[test]
 fn a_short_outage_of_the_network_stops_and_fences_nothing() {
     let (mut world, host) = running(VMS);
     world.events.clear();

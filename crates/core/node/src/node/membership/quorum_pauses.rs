@@ -81,7 +81,8 @@ impl Node {
     /// Returns the seconds until this host stops its resources for lack of quorum, if that is pending.
     pub(crate) fn stops_in_seconds(&self) -> Option<u64> {
         let stops = matches!(self.replica.properties().no_quorum_policy.as_deref(), None | Some("stop"));
-        let waits = |_: &u64| stops && self.quorum.is_lost() && !self.runs_nothing();
+        let is_managed = || !self.replica.cib().property_boolean("maintenance-mode");
+        let waits = |_: &u64| stops && self.quorum.is_lost() && !self.runs_nothing() && is_managed();
         let at = self.quorum_pause_ends().filter(waits)?;
         Some((at - self.now.monotonic_ms).div_ceil(1_000))
     }
