@@ -163,7 +163,7 @@ pub fn shortening(part: &RecoveryStep) -> Hint {
         RecoveryStepKind::Fencing => {
             let drill = Fix::RealDrill { host: "HOST".to_owned() };
             return Hint::new(
-                format!("it was never seen; {} allows so much. {drill} measures it.", part.setting),
+                format!("it was never seen; {} allows so much. {drill} or `hafen selftest --disruptive` measures it.", part.setting),
                 Fix::Drill,
             );
         }

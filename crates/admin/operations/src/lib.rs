@@ -105,8 +105,8 @@ pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{BACKUP_PROBLEM, LEASE_PROBLEM, backup_problems, lease_problems, lease_summary};
 pub use problems::{
     GUEST_FAILED, Impairment, NETWORK_LOST, OfferedAction, Overview, Problem, ProblemSource, STORAGE_LOST,
-    Urgency, explain_faults, failure_words, fencing_details, fencing_words, halted_task, health_problems,
-    impaired_vms, names, problems,
+    Urgency, cordon_problem, explain_faults, failure_words, fencing_details, fencing_words, halted_task,
+    health_problems, impaired_vms, names, problems,
 };
 pub use proposal_goals::ProposalGoals;
 pub use proposals::{PROPOSALS_MAXIMUM, Proposal};

@@ -9,6 +9,7 @@ mod hosts;
 mod lease;
 mod remotes;
 mod resources;
+mod tasks;
 
 use hafen_api::tasks::TaskId;
 use hafen_api::{Advice, FailedOperation, GapExtent, NodeState, ProtectionGap, StatusReport};
@@ -24,7 +25,7 @@ pub use failures::failure_words;
 pub use health::{
     GUEST_FAILED, Impairment, NETWORK_LOST, STORAGE_LOST, explain_faults, health_problems, impaired_vms,
 };
-pub use hosts::{fencing_details, fencing_words};
+pub use hosts::{cordon_problem, fencing_details, fencing_words};
 pub use lease::{LEASE_PROBLEM, lease_problems, lease_summary};
 
 /// Limit of names listed in one line.
@@ -244,7 +245,7 @@ pub fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> V
     }
     // A gap that concerns a lost host or remote node is reported in that node's row.
     let gaps = status.protection.iter().filter(|gap| gap.host.is_none());
-    all.extend(gaps.map(unprotected));
+    all.extend(gaps.map(|gap| unprotected(gap, status)));
     all.extend(without_cluster(snapshot));
     hosts::problems(snapshot, moment, &mut all);
     all.extend(fallback_links::problem(status));
@@ -258,7 +259,15 @@ pub fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String) -> V
     all.extend(snapshot.forgotten_restarts().map(|halt| standing_still(halt, moment)));
     let warning = |text: &String| Problem::new(Urgency::Risk, Condition::Warn, "warning", text, "");
     all.extend(status.other_warnings().map(warning));
-    all.extend(snapshot.leftovers.iter().map(|one| left_over(one, snapshot.seen_at)));
+    let is_of_selftest =
+        |one: &&Leftover| one.resource == crate::selftest::VM && tasks::selftest(status).is_some();
+    all.extend(
+        snapshot
+            .leftovers
+            .iter()
+            .filter(|one| !is_of_selftest(one))
+            .map(|one| left_over(one, snapshot.seen_at)),
+    );
     // Within an urgency, problems that affect more resources come first. Otherwise the order above holds.
     all.sort_by_key(|problem| (problem.urgency, std::cmp::Reverse(problem.holds_up.len())));
     all
@@ -297,7 +306,7 @@ fn left_over(one: &Leftover, now: u64) -> Problem {
 }
 
 /// A gap in the cluster's protection.
-fn unprotected(gap: &ProtectionGap) -> Problem {
+fn unprotected(gap: &ProtectionGap, status: &StatusReport) -> Problem {
     let (urgency, condition) = match gap.extent {
         GapExtent::Off => (Urgency::Human, Condition::Wrong),
         GapExtent::Weak | GapExtent::Part => (Urgency::Risk, Condition::Warn),
@@ -308,7 +317,10 @@ fn unprotected(gap: &ProtectionGap) -> Problem {
         }
         GapExtent::Weak | GapExtent::Part => Problem::new(urgency, condition, "weakness", &gap.what, ""),
     };
-    Problem { fix: gap.fix.clone(), remedy: gap.remedy.clone(), ..problem }
+    match tasks::for_maintenance_mode(status).filter(|_| gap.is_maintenance_mode()) {
+        Some(fix) => Problem { fix, ..problem },
+        None => Problem { fix: gap.fix.clone(), remedy: gap.remedy.clone(), ..problem },
+    }
 }
 
 /// Returns the problem that blocks the whole cluster: no contact, no quorum or no coordinator.

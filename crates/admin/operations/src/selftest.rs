@@ -10,8 +10,8 @@ mod task;
 
 pub use hafen_procedures::selftest::report::Network;
 
-pub(crate) use self::failover::others;
 pub use self::failover::{FailHost, ReadBoot};
+pub(crate) use self::failover::{others, preview};
 pub use self::fencing::AskFenceDevices;
 pub use self::report::{HostGroup, Report};
 pub(crate) use self::task::MARK;

@@ -29,6 +29,7 @@ pub struct ClusterSnapshot {
     /// When the snapshot was taken, in seconds since the Unix epoch.
     pub seen_at: u64,
     pub backups: Vec<crate::backups::BackupState>,
+    pub(crate) cordoned: Vec<String>,
     /// The states from the status report, by resource.
     states: BTreeMap<String, ResourceState>,
     /// The VMs that are active and do not work.
@@ -80,6 +81,7 @@ impl ClusterSnapshot {
             states: status.resources.iter().map(|one| (one.id.clone(), one.resource_state())).collect(),
             impaired: impaired_vms(&status),
             backups: crate::backups::backup_states(cib, &status, now),
+            cordoned: crate::cordoned_hosts(cib).map(str::to_owned).collect(),
             status,
             resources,
             conditions,

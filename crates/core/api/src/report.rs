@@ -74,6 +74,9 @@ pub struct StatusReport {
     /// The tasks that wait to be resumed or cancelled, without their logs.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub halted_tasks: Vec<crate::tasks::Task>,
+    /// The running reboots, updates and selftests, without their logs. They can be the reason why a host is offline.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub host_tasks: Vec<crate::tasks::Task>,
     /// The storage and bridges that the hosts probe, and their faults.
     #[serde(default, skip_serializing_if = "hafen_health::HealthStatus::is_empty")]
     pub health: hafen_health::HealthStatus,

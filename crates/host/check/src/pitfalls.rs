@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::Cib;
 use hafen_cib::views::{Constraint, Resource};
 use hafen_fix::Fix;
-use hafen_operations::{cordoned_hosts, duplicate_vms, watchdogs_in_maintenance};
+use hafen_operations::{cordon_problem, cordoned_hosts, duplicate_vms, watchdogs_in_maintenance};
 use hafen_vm_config::{VmAgent, virtual_machines};
 
 use crate::{CheckResults, Level, Topic, names};
@@ -70,9 +70,8 @@ pub(crate) fn judge(cib: &Cib, lines: &mut CheckResults) {
         let what = "the watchdogs are disarmed, and fence no host";
         lines.warning(Topic::Watchdog, what, "When the work is done, run `hafen fence arm`");
     }
-    for host in cordoned_hosts(cib) {
-        let what = format!("{host} is cordoned, and gets VMs only by a move or as the last resort");
-        lines.warning(Topic::Vms, what, format!("When you trust it again, run `hafen node uncordon {host}`"));
+    for problem in cordoned_hosts(cib).map(cordon_problem) {
+        lines.warning(Topic::Vms, problem.cause, problem.fix);
     }
 }
 

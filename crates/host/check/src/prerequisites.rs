@@ -25,7 +25,7 @@ const LOGIN_TIMEOUT: Duration = Duration::from_secs(25);
 /// Time after which a host begins no further test, so that its reply is in time.
 const TESTING_TIME: Duration = Duration::from_secs(30);
 
-/// What the hosts lack, by host.
+/// The missing images and the failed logins, by host.
 #[derive(Debug, Clone, Default)]
 pub struct Prerequisites {
     missing_images: BTreeMap<String, BTreeSet<ContainerImage>>,
@@ -173,7 +173,7 @@ mod tests {
         <constraints><rsc_location id="l" rsc="web" node="c" score="-INFINITY"/></constraints></configuration></cib>"#;
     const SSH: &str = r#"case "$*" in
         *" locked true") echo Banner >&2; echo "Permission denied (publickey)." >&2; exit 255 ;;
-        *" greets true") echo Welcome ;;
+        *" chatty true") echo Welcome ;;
         *"-oHostName=10.0.2.4 -oHostKeyAlias=good -- good true") echo Banner >&2 ;;
         *) exit 255 ;;
         esac"#;
@@ -219,7 +219,7 @@ mod tests {
     fn a_login_that_would_break_a_migration_is_reported_between_hosts_with_xen() {
         let folder = tempfile::tempdir().expect("a folder");
         let mut targets =
-            BTreeMap::from(["own", "locked", "greets", "kvm"].map(|name| (name.to_owned(), None)));
+            BTreeMap::from(["own", "locked", "chatty", "kvm"].map(|name| (name.to_owned(), None)));
         targets.insert("good".to_owned(), Some([10, 0, 2, 4].into()));
         let test = |xl| {
             let host = host_with(&folder, &[("ssh", SSH), ("xl", xl)]);
@@ -227,12 +227,12 @@ mod tests {
         };
         assert_eq!(test("false"), None);
         let mut failed_logins =
-            BTreeMap::from(["locked", "greets", "good"].map(|name| (name.to_owned(), BTreeMap::new())));
+            BTreeMap::from(["locked", "chatty", "good"].map(|name| (name.to_owned(), BTreeMap::new())));
         failed_logins.insert("own".to_owned(), test("true").expect("it has Xen"));
         assert_eq!(
             findings(&Prerequisites { failed_logins, ..Prerequisites::default() }),
             [
-                "Xen cannot migrate from own to greets: root's login scripts print text",
+                "Xen cannot migrate from own to chatty: root's login scripts print text",
                 "Xen cannot migrate from own to locked: Permission denied (publickey)."
             ]
         );

@@ -359,6 +359,8 @@ fn in_switch_over(report: &mut StatusReport) {
 /// Rewrites the status of a host that stays out of the ring because of the network. Advice on quorum would be misleading.
 fn staying_out(mut report: StatusReport, reason: &str) -> StatusReport {
     report.waiting_for = Some("the network between this host and the others".to_owned());
+    // The bus would advise starting Corosync.
+    report.bus_lost = report.bus_lost.map(|_| "it keeps Corosync from starting for now".to_owned());
     report.warnings = vec![format!(
         "this host {reason}. Repair the network between them: this host then joins by itself, and starts nothing until then"
     )];

@@ -68,7 +68,7 @@ pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions)
     show(&mut cluster, id, true, arguments)
 }
 
-fn preview(Survey { plan, findings, pool_types, others }: &Survey) -> String {
+fn preview(Survey { plan, findings, pool_types, others, failures }: &Survey) -> String {
     let list = |head: &str, names: Vec<String>| {
         wrapped(
             &format!("  {head:<10}"),
@@ -80,15 +80,18 @@ fn preview(Survey { plan, findings, pool_types, others }: &Survey) -> String {
         "The test starts and migrates the small VM {VM}, asks the fence devices, and removes the VM again."
     );
     let skips = format!(
-        "The recovery is not measured, and hosts with a PDU or several fence devices are skipped, unless you stop {}.",
+        "Some steps are skipped, and the recovery is not measured, unless you stop {}.",
         names(others)
     );
+    let failures =
+        failures.iter().map(|(host, what)| wrapped("  ", &printable(&format!("{host} will be {what}."))));
     [
         wrapped("", &purpose),
         list("Hosts", plan.hosts.clone()),
         list("Pools", plan.pools.iter().map(|(name, _)| name.clone()).collect()),
         list("Networks", plan.networks.iter().map(|(network, _)| network.to_string()).collect()),
         list("Backup", plan.backup_target.iter().cloned().collect()),
+        failures.collect(),
         rows(&known),
         if others.is_empty() { String::new() } else { wrapped("", &printable(&skips)) },
     ]
@@ -146,7 +149,10 @@ fn show(
         outln!("\n{}\n{}\n{}.", String::from_iter(hardware), rows(&report), report.summary());
         report.gaps().into_iter().for_each(|gap| out!("{}", wrapped("", gap)));
     }
-    arguments.report.iter().try_for_each(|path| write(&report, path))?;
+    if let Some(path) = &arguments.report {
+        write(&report, path)?;
+        eprintln!("The report for publishing is in {}.", path.display());
+    }
     if !report.is_complete {
         ended?;
     }

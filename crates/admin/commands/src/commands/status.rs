@@ -341,6 +341,19 @@ mod tests {
     }
 
     #[test]
+    fn a_cordon_is_named_with_its_end() {
+        let cib = r#"<cib><configuration><nodes><node id="2" uname="host2"><instance_attributes id="i">
+            <nvpair id="c" name="hafen-cordoned" value="true"/></instance_attributes></node></nodes></configuration></cib>"#;
+        let text = render(&ClusterSnapshot::of(
+            report(),
+            &hafen_cib::Cib::parse(cib).expect("a CIB"),
+            Vec::new(),
+            0,
+        ));
+        assert!(text.contains("host2 is cordoned") && text.contains("uncordon host2"), "{text}");
+    }
+
+    #[test]
     fn lost_quorum_is_shouted() {
         let report = StatusReport { quorate: false, waiting_for: Some("host3".into()), ..report() };
         let text = render(&snapshot(report));

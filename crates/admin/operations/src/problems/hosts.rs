@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use hafen_api::{FenceOutcome, FenceRecord, HostReport, LEFT_RUNNING, NodeState};
 use hafen_fix::Fix;
 
-use super::{OfferedAction, Problem, Urgency, names};
+use super::{OfferedAction, Problem, Urgency, names, tasks};
 use crate::snapshot::condition_of_host;
 use crate::{ClusterSnapshot, Condition};
 
 pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> String, all: &mut Vec<Problem>) {
     let status = &snapshot.status;
     all.extend(last_one(&status.hosts));
+    all.extend(snapshot.cordoned.iter().map(|host| cordon_problem(host)));
     for host in &status.hosts {
         let condition = condition_of_host(host);
         match condition {
@@ -29,8 +30,11 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
                 let cause = format!("{} is {}", host.name, host.state);
                 let problem = Problem::new(urgency, condition, kind, cause, &host.reason);
                 let is_away = host.state == NodeState::Offline && snapshot.sees_all();
-                let fix = if is_away { "Start it, or fix its network: it joins by itself" } else { "" };
-                all.push(Problem { host: Some(host.name.clone()), fix: fix.to_owned(), ..problem });
+                let fix = is_away.then(|| {
+                    tasks::for_offline_host(status, &host.name)
+                        .unwrap_or_else(|| "Start it, or fix its network: it joins by itself".to_owned())
+                });
+                all.push(Problem { host: Some(host.name.clone()), fix: fix.unwrap_or_default(), ..problem });
             }
             _ => {}
         }
@@ -59,6 +63,17 @@ pub(super) fn problems(snapshot: &ClusterSnapshot, moment: &dyn Fn(u64) -> Strin
             host: Some(target),
             ..Problem::new(urgency, condition, "fencing", cause, "")
         });
+    }
+}
+
+/// Describes a cordoned host.
+#[must_use]
+pub fn cordon_problem(host: &str) -> Problem {
+    let cause = format!("{host} is cordoned, and gets VMs only by a move or as the last resort");
+    Problem {
+        host: Some(host.to_owned()),
+        fix: format!("When you trust it again, run `hafen node uncordon {host}`"),
+        ..Problem::new(Urgency::Risk, Condition::Warn, "cordoned", cause, "")
     }
 }
 

@@ -13,7 +13,7 @@ use hafen_procedures::selftest::report::{Cause, Check, Finding, Outcome, Way};
 use hafen_procedures::selftest::run::Run;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::observer::others;
+pub(crate) use self::observer::{others, preview};
 use super::calls::{StartWatch, WATCH_MS_MAXIMUM};
 use super::measured::{self, Measurement, Times};
 use super::{VM, actions, has_test_vm};

@@ -179,7 +179,7 @@ impl Report {
         let has_started = self.omitted > 0 || self.findings.iter().any(is_start);
         let vm = (!has_started).then_some("No VM was started.");
         let switching =
-            "No host was switched off. Only `hafen selftest --disruptive` shows that fencing works.";
+            "The test switched no host off. Only `hafen selftest --disruptive` shows that fencing works.";
         vm.into_iter().chain((!self.is_disruptive).then_some(switching)).collect()
     }
 

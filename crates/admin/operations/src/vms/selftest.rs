@@ -29,6 +29,8 @@ pub struct Survey {
     pub pool_types: BTreeMap<String, String>,
     /// The running VMs and resources for whose sake a disruptive test skips steps.
     pub others: Vec<String>,
+    /// The name of each host, with how a disruptive test fails it.
+    pub failures: Vec<(String, String)>,
 }
 
 fn network_named(name: &str) -> Network {
@@ -255,6 +257,9 @@ impl Cluster {
         }
         if request.is_disruptive {
             survey.others = others(&change.base, &self.running()?.status()?);
+            let preview =
+                |host: &String| crate::selftest::preview(&change.base, host, !survey.others.is_empty());
+            survey.failures = survey.plan.members.iter().map(|host| (host.clone(), preview(host))).collect();
         }
         let site = Site::stored(&change.base).ok().flatten().unwrap_or_default();
         survey.plan.has_snapshots = hypervisor == Hypervisor::Kvm;

@@ -34,6 +34,7 @@ pub(crate) struct TaskLink {
     version: Option<u32>,
     deliveries: VecDeque<TaskDelivery>,
     halted: Vec<Task>,
+    on_hosts: Vec<Task>,
     drains: Vec<LiveDrain>,
 }
 
@@ -48,6 +49,10 @@ impl TaskLink {
 
     pub(crate) fn halted(&self) -> &[Task] {
         &self.halted
+    }
+
+    pub(crate) fn on_hosts(&self) -> &[Task] {
+        &self.on_hosts
     }
 
     pub(crate) fn delivered(&mut self, from: MemberId, json: String) {
@@ -69,9 +74,9 @@ impl Node {
         self.task_link.deliveries.pop_front()
     }
 
-    /// Sets the halted tasks that the status shows.
-    pub fn set_halted_tasks(&mut self, halted: Vec<Task>) {
-        self.task_link.halted = halted;
+    /// Sets the tasks that the status shows: those that have halted, and those that work on hosts.
+    pub fn set_shown_tasks(&mut self, halted: Vec<Task>, on_hosts: Vec<Task>) {
+        (self.task_link.halted, self.task_link.on_hosts) = (halted, on_hosts);
     }
 
     /// Returns the last value of `Input::LiveDrains`.

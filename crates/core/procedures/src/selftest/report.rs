@@ -202,7 +202,9 @@ impl Cause {
                 "Check its name, or add it to the site file. A VLAN is given as br0,vlan=20"
             }
             Self::NetworkCut => "Check the bridge's ports there, the cable, and the VLANs of the switch port",
-            Self::MigrationFailed => "See `hafen check`, and the firewalls of both hosts",
+            Self::MigrationFailed => {
+                "Check the firewalls of both hosts. `hafen check` does not test the ports for memory"
+            }
             Self::AcceptsNoMigration => "Open its ports: for libvirt, TCP 16514 and 49152 to 49215",
             Self::NotLive => "See `hafen events`",
             Self::SnapshotFailed => "Check the space and the permissions of the pool",
@@ -256,7 +258,11 @@ impl Finding {
 
     #[must_use]
     pub fn with_detail(self, detail: &str) -> Self {
-        Self { detail: detail.chars().take(DETAIL_CHARACTERS_MAXIMUM).collect(), ..self }
+        let detail = match detail.chars().count() > DETAIL_CHARACTERS_MAXIMUM {
+            true => detail.chars().take(DETAIL_CHARACTERS_MAXIMUM - 1).chain(['…']).collect(),
+            false => detail.to_owned(),
+        };
+        Self { detail, ..self }
     }
 
     #[must_use]

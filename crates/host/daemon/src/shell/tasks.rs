@@ -129,13 +129,21 @@ impl Tasks {
         }
     }
 
-    /// Returns the halted tasks, if the table has changed since the last call.
-    fn take_halted(&mut self) -> Option<Vec<Task>> {
+    /// Returns the halted tasks and those that can take hosts down, if the table has changed since the last call.
+    fn take_shown(&mut self) -> Option<(Vec<Task>, Vec<Task>)> {
         let table = self.member.table();
         (std::mem::replace(&mut self.published, table.version()) != table.version()).then(|| {
-            let halted =
-                table.open().iter().map(|record| &record.task).filter(|task| task.state == TaskState::Halted);
-            halted.map(|task| Task { log: Vec::new(), output: None, ..task.clone() }).collect()
+            let is_halted = |task: &Task| task.state == TaskState::Halted;
+            let works_on_hosts = |task: &Task| {
+                task.state != TaskState::Queued
+                    && matches!(task.kind, TaskKind::RebootHost | TaskKind::Update | TaskKind::Selftest)
+            };
+            let shown = table
+                .open()
+                .iter()
+                .map(|record| &record.task)
+                .filter(|task| is_halted(task) || works_on_hosts(task));
+            shown.map(|task| Task { log: Vec::new(), output: None, ..task.clone() }).partition(is_halted)
         })
     }
 }
@@ -189,8 +197,8 @@ impl Shell {
         for (id, (claim, stop)) in &self.tasks.steps {
             stop.store(self.tasks.member.should_stop(*id, *claim), Ordering::Relaxed);
         }
-        if let Some(halted) = self.tasks.take_halted() {
-            self.node.set_halted_tasks(halted);
+        if let Some((halted, on_hosts)) = self.tasks.take_shown() {
+            self.node.set_shown_tasks(halted, on_hosts);
             let drains: Vec<LiveDrain> =
                 self.tasks.member.table().open().iter().filter_map(live_drain).collect();
             if drains != self.node.live_drains() {

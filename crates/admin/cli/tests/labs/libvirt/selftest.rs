@@ -46,6 +46,8 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
 
     run(&format!("{test} </dev/null >/run/cancelled 2>&1 &"));
     until("the test VM runs", || run("virsh -q list --name").contains("hafen-selftest"));
+    let status: Value = serde_json::from_str(&run("hafen status --json")).expect("JSON");
+    assert_eq!(status["host_tasks"][0]["kind"], "selftest", "{status}");
     run("hafen task cancel $(grep -o 'task cancel [0-9a-f]*' /run/cancelled | cut -d' ' -f3)");
     assert!(fixture.try_run("host2", "hafen selftest --last").contains("has not run to its end"));
     leaves_nothing();
@@ -60,9 +62,13 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
         "hafen selftest --disruptive --dry-run --folder {shared}/a --folder {shared}/b | xargs"
     ));
     assert!(
-        [format!("{shared}/a, {shared}/b"), "unless you stop other".to_owned()]
-            .iter()
-            .all(|text| preview.contains(text)),
+        [
+            format!("{shared}/a, {shared}/b"),
+            "unless you stop other".to_owned(),
+            "host2 will be skipped".to_owned()
+        ]
+        .iter()
+        .all(|text| preview.contains(text)),
         "{preview}"
     );
 

@@ -74,6 +74,26 @@ fn setup_of(cib: &Cib, host: &str, watchdog_ms: Option<u64>) -> Setup {
     setup
 }
 
+/// Describes the ways by which the test would fail a host. `is_busy` is whether other VMs or resources run.
+pub(crate) fn preview(cib: &Cib, host: &str, is_busy: bool) -> String {
+    let setup = setup_of(cib, host, None);
+    let name = |level: &Level| match level {
+        Level::Devices(ids) => ids.join(" with "),
+        Level::Watchdog => "the watchdog".to_owned(),
+        Level::Lease => "the lease".to_owned(),
+    };
+    match (&setup.levels[..], setup.untestable.first()) {
+        ([], None) => "skipped, because nothing fences it".to_owned(),
+        ([], Some((_, why))) => format!("skipped, because {why}"),
+        _ if is_busy && !setup.has_only_card && devices_of(cib, host).next().is_some() => {
+            "skipped, because its fence devices could hit a host with VMs".to_owned()
+        }
+        (levels, _) => {
+            format!("failed by {}", levels.iter().map(name).collect::<Vec<_>>().join(", then by "))
+        }
+    }
+}
+
 /// Returns what a wrong host could take down with it.
 pub(crate) fn others(cib: &Cib, status: &StatusReport) -> Vec<String> {
     let has_san = Site::stored(cib).ok().flatten().is_some_and(|site| !site.san_hosts.is_empty());
@@ -211,6 +231,15 @@ fencing_topology h2: card a,b";
         cib.set_property("stonith-action", "off");
         let setup = setup_of(&cib, "h3", Some(5_000));
         assert_eq!((setup.levels.len(), setup.untestable.len()), (0, 2));
+    }
+
+    #[test]
+    fn the_preview_says_what_becomes_of_each_host() {
+        let cib = cib(DEVICES);
+        assert_eq!(preview(&cib, "h2", false), "failed by card, then by a with b");
+        assert_eq!(preview(&cib, "h2", true), "skipped, because its fence devices could hit a host with VMs");
+        assert_eq!(preview(&cib, "h3", true), "failed by card3");
+        assert_eq!(preview(&cib, "h4", false), "skipped, because nothing fences it");
     }
 
     #[test]

@@ -263,6 +263,7 @@ impl<'a> AccessCheck<'a> {
             report.protection.clear();
             report.alarms.clear();
             report.halted_tasks.clear();
+            report.host_tasks.clear();
             report.health = hafen_health::HealthStatus::default();
             report.advice.clear();
             // Otherwise the cluster would look healthy.

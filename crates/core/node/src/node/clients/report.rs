@@ -46,6 +46,7 @@ impl Node {
             advice: advice_list.0,
             runs_tasks: self.task_link.version().is_some(),
             halted_tasks: self.task_link.halted().to_vec(),
+            host_tasks: self.task_link.on_hosts().to_vec(),
             ..brief
         }
     }
