@@ -8,6 +8,7 @@ mod usage;
 mod work;
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::time::{Duration, Instant};
 
 use rand::seq::IndexedRandom;
@@ -27,6 +28,8 @@ const STEADY_HOST: &str = "host3";
 const POOL_MIB: u64 = 1024;
 /// The longest time from the start of a command to its fault.
 const FAULT_DELAY_MAXIMUM_MS: u64 = 4000;
+/// The size at which virtlogd rotates a log by default. A guest writes that much in about 80 minutes.
+const VIRTLOGD_DEFAULT_BYTES: usize = 2 << 20;
 /// Idle time after each round, in which monitors run.
 const PAUSE: Duration = Duration::from_secs(8);
 
@@ -144,9 +147,14 @@ fn full_soak() {
     let Some(writer) = Writer::with_hosts(3, POOL_MIB) else { return };
     let length = Duration::from_secs(60 * setting("HAFEN_SOAK_MINUTES", 120));
     let mut dice = Pcg64Mcg::seed_from_u64(setting("HAFEN_SOAK_SEED", 1));
+    usage::fill_histories(&writer);
+    // If virtlogd rotates the guests' logs, that shows before the first round.
+    fs::write(writer.lab.layout().guest_serial(VMS[0]), " ".repeat(VIRTLOGD_DEFAULT_BYTES - 256) + "\n")
+        .expect("written");
     VMS.iter().for_each(|vm| drop(writer.hafen(&writer.creation(vm, "--disk 20M --wait"))));
     writer.add_target();
     let (began, mut state) = (Instant::now(), State::of(&writer));
+    assert_eq!(state.boots, [1; 3], "each log still has its beginning");
     let (mut usage, mut counts) = (Usage::new(&writer), BTreeMap::<String, usize>::new());
     while began.elapsed() < length {
         let round = Round::draw(&mut dice, &state);

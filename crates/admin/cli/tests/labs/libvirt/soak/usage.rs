@@ -10,6 +10,24 @@ const HISTORIES: &str =
     "--exclude=events.jsonl* --exclude=changes.jsonl* --exclude=pengine --exclude=load --exclude=tasks.json";
 const SERVICES: [&str; 2] = ["daemon", "executor"];
 
+/// The numbers of events and of ended tasks that a daemon keeps in memory.
+const EVENTS_KEPT: u64 = 4096;
+const TASKS_KEPT: usize = 500;
+
+/// Fills the daemon's lists of events and tasks. Daily work takes the whole soak for that, which would hide a leak.
+pub(super) fn fill_histories(writer: &Writer) {
+    let changes =
+        "for value in $(seq 7); do hafen crm_attribute -t rsc_defaults -n note -v $value || exit; done";
+    for _ in 0..TASKS_KEPT {
+        writer.run(
+            STEADY_HOST,
+            &format!("hafen node drain host1 --yes && hafen node online host1 --yes && {changes}"),
+        );
+    }
+    let events = number(&writer.run(STEADY_HOST, "cat /var/lib/hafen/events.jsonl* | wc -l"));
+    assert!(events >= EVENTS_KEPT, "{events} events");
+}
+
 /// The samples of one quantity.
 #[derive(Default)]
 struct Series {
