@@ -60,6 +60,28 @@ fn beside_another_cluster_the_hints_address_the_demo() {
 }
 
 #[test]
+fn it_starts_without_a_warning_on_a_machine_that_lacks_the_packages_group() {
+    if !can_hold_a_lab() || !hafen_test_support::require_file("/usr/sbin/corosync") {
+        return;
+    }
+    let (place, etc) = (LabFolder::new(), tempfile::tempdir_in("/var/tmp").expect("a folder"));
+    // Only the overlay in the new mount namespace loses the group.
+    let script = r#"set -e; mkdir upper work; sed '/^haclient:/d' /etc/group >upper/group
+        mount -t overlay overlay -o lowerdir=/etc,upperdir=upper,workdir=work /etc; exec "$@""#;
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", script, "sh", EXECUTABLE]).current_dir(etc.path());
+    command.args(["demo", "--vms", "0", "--hosts", "1", "--port", "0", "--lab"]).arg(place.layout().root());
+    let mut demo = command.stdout(Stdio::piped()).spawn().expect("it starts");
+    let mut lines = BufReader::new(demo.stdout.take().expect("piped")).lines().map_while(Result::ok);
+    let status: Vec<String> = lines.by_ref().take_while(|line| !line.contains("Recent events")).collect();
+    hafen_sys::kill_process(demo.id(), hafen_sys::Signal::TERM).expect("the signal is sent");
+    lines.for_each(drop);
+    demo.wait().expect("it ends");
+    let status = status.join("\n");
+    assert!(status.contains("online") && !status.contains("WARNING"), "{status}");
+}
+
+#[test]
 fn the_agent_of_a_real_cluster_ignores_a_guest_of_the_same_name() {
     if !can_hold_a_lab() {
         return;

@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use hafen_system::accounts::GROUP;
+
 use crate::LabError;
 
 /// Copies a tree of files and links into another, with their permissions. A missing tree counts as empty.
@@ -27,6 +29,11 @@ pub(super) fn install(from: &Path, to: &Path) -> Result<(), LabError> {
         }
     }
     Ok(())
+}
+
+/// Adds the group of the cluster's users, as Hafen's package does. `/etc` must be the host's own overlay.
+pub(super) fn add_group() -> Result<(), LabError> {
+    super::shell("the creation of a group", &format!("groupadd --force --system {GROUP}"))
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ mod services;
 mod surroundings;
 
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use hafen_protocol::HostId;
@@ -35,6 +36,17 @@ pub use surroundings::{services, write_daemon_config};
 pub(crate) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// Maximum interval between two checks for exited orphans.
 const REAP_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Runs a script of the host's set-up. `what` names it in the error.
+fn shell(what: &str, script: &str) -> Result<(), LabError> {
+    let output = Command::new("/bin/sh").args(["-c", script]).env("PATH", PATH).output();
+    let output = output.map_err(LabError::system("run", "/bin/sh"))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let detail = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    Err(LabError::Program { command: what.to_owned(), detail })
+}
 
 /// Sets up the host's name, file systems and interfaces. Fails unless this is PID 1 of a PID namespace: elsewhere it would change
 /// the machine itself.

@@ -116,6 +116,7 @@ fn lay_over(image: &Path, unpacked: Option<&OwnedFd>) -> Result<(), LabError> {
             fs::create_dir_all(folder).map_err(LabError::system("create", folder))?;
         }
         super::image::install(image, Path::new("/"))?;
+        super::image::add_group()?;
         fs::write(&installed, "").map_err(LabError::system("write", &installed))?;
     }
     Ok(())
