@@ -277,7 +277,7 @@ pub(crate) enum Command {
     /// Create, list and revoke tokens for the API
     #[command(subcommand)]
     ApiToken(ApiTokenCommand),
-    /// Fence a host, confirm that it is off, show the fencing history, and manage fence devices
+    /// Fence a host, confirm that it is off, manage fence devices, and disarm fencing for work on the network
     #[command(subcommand)]
     Fence(FenceCommand),
     /// Show the present and required votes, and the missing hosts
