@@ -57,6 +57,11 @@ fn full_the_selftest_passes_names_a_mistake_and_leaves_nothing() {
 }
 
 #[test]
+fn full_the_selftest_removes_its_backup_and_names_a_broken_target() {
+    selftest::removes_its_backup_and_names_a_broken_target();
+}
+
+#[test]
 fn full_a_cloud_init_volume_follows_its_vm() {
     cloud_init::the_volume_follows_its_vm();
 }

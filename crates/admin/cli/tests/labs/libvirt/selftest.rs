@@ -95,3 +95,40 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
     );
     Some(())
 }
+
+pub(crate) fn removes_its_backup_and_names_a_broken_target() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let shared = fixture.shared();
+    let (test, run) =
+        (format!("hafen selftest --folder {shared}/vms"), |command: &str| fixture.run("host1", command));
+    let restic = format!("restic --no-lock -r {shared}/repository --password-file /run/password");
+    let files = |folder: &str| run(&format!("find {shared}/{folder} -type f | wc -l"));
+    let leaves_nothing = || {
+        assert_eq!(run(&format!("{restic} snapshots --json")), "[]");
+        assert_eq!([run("hafen vm list --json"), files("vms")], ["[]", "0"]);
+    };
+    run(&format!(
+        "mkdir {shared}/vms && echo lab-backup-password >/run/password && \
+         hafen backup target add vault {shared}/repository --no-mount-check --password-file /run/password"
+    ));
+
+    let output = run(&format!("{test} --report /run/report.md"));
+    assert!(output.contains("passed  Backup to vault"), "{output}");
+    assert_ne!(files("repository/data"), "0");
+    let public = run("cat /run/report.md");
+    assert!(public.contains("| passed | Backup to target 1") && !public.contains("vault"), "{public}");
+    leaves_nothing();
+
+    run(&format!("{test} </dev/null >/run/cancelled 2>&1 &"));
+    until("the backup begins", || run("cat /run/cancelled").contains("Backing the test VM up"));
+    run("hafen task cancel $(grep -o 'task cancel [0-9a-f]*' /run/cancelled | cut -d' ' -f3)");
+    assert!(fixture.try_run("host2", "hafen selftest --last").contains("has not run to its end"));
+    leaves_nothing();
+
+    run(&format!("mv {shared}/repository {shared}/away"));
+    let output = fixture.try_run("host1", &test);
+    assert!(output.contains("FAILED  Backup to vault") && output.ends_with("exit 1"), "{output}");
+    run(&format!("mv -T {shared}/away {shared}/repository"));
+    leaves_nothing();
+    Some(())
+}
