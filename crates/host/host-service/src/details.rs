@@ -14,14 +14,17 @@ use hafen_system::{Host, clock, corosync_links, services, update};
 
 use crate::host_requests::{daemon, own_host};
 
-/// Timeout of all programs together. The reply leaves out what a slower one would add.
+/// Timeout of all programs together, while a page waits. The reply leaves out what a slower one would add.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(4);
 /// Limit of the characters of a name or a version.
 const TEXT_CHARACTERS_MAXIMUM: usize = 120;
 
-/// Starts work in a thread. The result waits for it, and is `None` once [`TOOL_TIMEOUT`] has passed since the start.
-fn start<T: Send + 'static>(work: impl FnOnce() -> Option<T> + Send + 'static) -> impl FnOnce() -> Option<T> {
-    let ((sender, receiver), deadline) = (mpsc::channel(), Instant::now() + TOOL_TIMEOUT);
+/// Starts work in a thread. The result waits for it, and is `None` once the timeout has passed since the start.
+fn start<T: Send + 'static>(
+    timeout: Duration,
+    work: impl FnOnce() -> Option<T> + Send + 'static,
+) -> impl FnOnce() -> Option<T> {
+    let ((sender, receiver), deadline) = (mpsc::channel(), Instant::now() + timeout);
     std::thread::spawn(move || drop(sender.send(work())));
     move || receiver.recv_timeout(deadline.saturating_duration_since(Instant::now())).ok()?
 }
@@ -36,8 +39,8 @@ fn file(path: &str) -> Option<String> {
 }
 
 /// Returns the first word of a program's `--version` that begins with a digit.
-fn version_of(program: &str) -> Option<String> {
-    let text = services::output(Path::new(program), &["--version"], TOOL_TIMEOUT).ok()?;
+fn version_of(program: &str, timeout: Duration) -> Option<String> {
+    let text = services::output(Path::new(program), &["--version"], timeout).ok()?;
     short(text.split_whitespace().find(|word| word.starts_with(|one: char| one.is_ascii_digit()))?)
 }
 
@@ -52,13 +55,14 @@ fn system_name() -> Option<String> {
 }
 
 /// Returns the versions. Without `host`, the daemon shares another system, and the packages of that are left out.
-pub(crate) fn software_of(host: Option<Host>) -> Software {
+pub(crate) fn software_of(host: Option<Host>, timeout: Duration) -> Software {
     let own = Software { hafen: env!("CARGO_PKG_VERSION").to_owned(), ..Software::default() };
     let Some(host) = host else { return own };
     let needs_reboot = update::needs_reboot(&host);
-    let corosync = start(move || host.services.corosync_version());
-    let libvirt = start(|| version_of("virsh"));
-    let qemu = start(|| version_of(&format!("qemu-system-{}", std::env::consts::ARCH)));
+    let corosync = start(timeout, move || host.services.corosync_version());
+    let libvirt = start(timeout, move || version_of("virsh", timeout));
+    let qemu =
+        start(timeout, move || version_of(&format!("qemu-system-{}", std::env::consts::ARCH), timeout));
     Software {
         system: system_name(),
         kernel: file("/proc/sys/kernel/osrelease"),
@@ -72,7 +76,7 @@ pub(crate) fn software_of(host: Option<Host>) -> Software {
 }
 
 pub(crate) fn software(_: ReadSoftware) -> Result<Software, String> {
-    Ok(software_of(own_host().ok()))
+    Ok(software_of(own_host().ok(), TOOL_TIMEOUT))
 }
 
 pub(crate) fn clock(_: ReadClock) -> Result<u64, String> {
@@ -92,15 +96,15 @@ pub(crate) fn details(_: ReadDetails) -> Result<HostDetails, String> {
     let unknown = |text: &str| HealthItem::new(Level::Advice, "Network and storage", text);
     let Ok(host) = own_host() else {
         let health = vec![unknown("Not available on a host without its own network, as in a lab")];
-        return Ok(HostDetails { software: software_of(None), health, ..hardware });
+        return Ok(HostDetails { software: software_of(None, TOOL_TIMEOUT), health, ..hardware });
     };
     let (name, for_links, for_votes) = (host.name.clone(), host.clone(), host.clone());
-    let facts = start(move || quick_facts(&name).ok());
-    let links = start(move || Some(corosync_links::links(&for_links)));
-    let votes = start(move || for_votes.services.votes());
+    let facts = start(TOOL_TIMEOUT, move || quick_facts(&name).ok());
+    let links = start(TOOL_TIMEOUT, move || Some(corosync_links::links(&for_links)));
+    let votes = start(TOOL_TIMEOUT, move || for_votes.services.votes());
     let cib = daemon()?.cib(false).map_err(|error| error.to_string())?;
     let cib = Cib::parse(&cib).map_err(|error| error.to_string())?;
-    let software = software_of(Some(host.clone()));
+    let software = software_of(Some(host.clone()), TOOL_TIMEOUT);
     let nodes = host.corosync_conf().map(|conf| conf.nodes()).unwrap_or_default();
     let mut health = details::links(&host.name, &nodes, &links().unwrap_or_default());
     match facts() {

@@ -7,11 +7,12 @@ pub(crate) mod watch;
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use hafen_operations::selftest::AskFenceDevices;
 use hafen_operations::selftest::calls::{Hardware, PhysicalCard, ReadHardware};
 use hafen_system::inspect::{entries, name_of, text};
-use hafen_system::watchdogs;
+use hafen_system::watchdogs::{self, Watchdog};
 
 use crate::host_requests::{daemon, own_host};
 use crate::methods::Methods;
@@ -21,6 +22,8 @@ use crate::{details, hardware, xl};
 pub(crate) const PROGRAM: &[u8] = include_bytes!("selftest/program.bin");
 /// Limit of the cards in the report.
 const CARDS_MAXIMUM: usize = 32;
+/// Timeout for the programs to print their versions. A host that has just booted has none of them in its cache.
+const VERSIONS_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn add_to(methods: &mut Methods) {
     methods.add(ping::ping);
@@ -41,12 +44,17 @@ fn cards(folder: &Path) -> Vec<PhysicalCard> {
     entries(folder).iter().filter_map(|path| card(path)).take(CARDS_MAXIMUM).collect()
 }
 
+/// Returns the module, or else the driver's own name. Some drivers, such as i6300esb, do not link to their module in sysfs.
+fn driver_of(Watchdog { module, identity, .. }: Watchdog) -> String {
+    module.unwrap_or(if identity.is_empty() { "unknown".to_owned() } else { identity })
+}
+
 fn facts() -> Hardware {
     let (host, machine) = (own_host().ok(), details::machine());
     let armed = host.iter().flat_map(|host| watchdogs::all(&host.paths));
     let armed = armed.filter(|one| one.is_active || one.holder.is_some());
-    let watchdog_drivers = armed.map(|one| one.module.unwrap_or_else(|| "unknown".to_owned())).collect();
-    let software = details::software_of(host);
+    let watchdog_drivers = armed.map(driver_of).collect();
+    let software = details::software_of(host, VERSIONS_TIMEOUT);
     // Under Xen, `/proc` shows only the share of Domain-0.
     let of_xen = |key: &str| xl::count(key).ok().flatten();
     Hardware {

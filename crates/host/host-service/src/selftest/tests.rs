@@ -314,3 +314,16 @@ fn watch_a_pause(vm: &Path, worker: impl Fn() -> Command) {
     (0..2).for_each(|_| watch::remove(&watch::folder(&records, "b")).expect("removed"));
     assert_eq!([read("a"), read("b")], [None; 2]);
 }
+
+#[test]
+fn a_watchdog_without_a_module_is_named_by_its_identity() {
+    let name = |module: Option<&str>, identity: &str| {
+        driver_of(Watchdog {
+            module: module.map(str::to_owned),
+            identity: identity.to_owned(),
+            ..Watchdog::default()
+        })
+    };
+    assert_eq!(name(Some("softdog"), "Software Watchdog"), "softdog");
+    assert_eq!([name(None, "i6300ESB timer"), name(None, "")], ["i6300ESB timer", "unknown"]);
+}
