@@ -163,14 +163,10 @@ impl<'h> Worker<'h> {
     fn launch(self) -> Result<(), HostError> {
         let (log, words) = (self.file("log"), ["site", "worker", self.option]);
         if *self.host.services.manager() == ServiceManager::Systemd {
-            // After an upgrade, this process's executable is deleted, and its path ends in " (deleted)".
-            let program = std::env::current_exe()
-                .map_err(HostError::system("find", "this program"))?
-                .display()
-                .to_string();
+            let program = hafen_system::host::own_program()?;
             let unit = format!("--unit=hafen-{}", self.name);
             let output = format!("--property=StandardOutput=append:{}", log.display());
-            let options = ["--collect", &unit, &output, program.trim_end_matches(" (deleted)")];
+            let options = ["--collect", &unit, &output, &program];
             return services::output(
                 Path::new("systemd-run"),
                 &[&options[..], &words].concat(),

@@ -195,6 +195,12 @@ pub fn is_remote_node(paths: &Paths) -> bool {
     remote_folder(paths).join(AUTHORITIES_FILE).exists()
 }
 
+/// Returns the path of this program. After an upgrade, that is the new file which has replaced the running one.
+pub fn own_program() -> Result<String, HostError> {
+    let own = std::env::current_exe().map_err(HostError::system("find", "this program"))?;
+    Ok(own.display().to_string().trim_end_matches(" (deleted)").to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;

@@ -148,10 +148,8 @@ pub fn start(host: &Host, run: &str) -> Result<(), HostError> {
 fn launch(host: &Host, run: &str) -> Result<(), HostError> {
     let words = ["update", "--worker", run];
     if *host.services.manager() == ServiceManager::Systemd {
-        // After an upgrade, this process's executable is deleted, and its path ends in " (deleted)".
-        let own = std::env::current_exe().map_err(HostError::system("find", "this program"))?;
-        let own = own.display().to_string();
-        let unit = ["--collect", "--unit=hafen-update", own.trim_end_matches(" (deleted)")];
+        let own = crate::host::own_program()?;
+        let unit = ["--collect", "--unit=hafen-update", &own];
         return services::output(Path::new("systemd-run"), &[unit, words].concat(), START_TIMEOUT).map(drop);
     }
     let mut command = Command::new("/proc/self/exe");
