@@ -85,8 +85,10 @@ fn definitions(survey: &LibvirtSurvey, lines: &mut CheckResults) {
             lines.warning(Topic::Vms, what, "Mount them with NFS 4, or with the option nolock");
         }
         if !facts.defined_twice.is_empty() {
-            let what =
-                format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));
+            let what = format!(
+                "`virsh start` on {host} can run a second copy of {} during maintenance",
+                names(&facts.defined_twice)
+            );
             lines.warning(
                 Topic::Vms,
                 what,

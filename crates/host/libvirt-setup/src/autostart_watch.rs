@@ -8,7 +8,7 @@ use std::{fs, thread};
 
 use hafen_system::{Host, HostError, Paths};
 
-use crate::{here, libvirtd, managed_vms, xen_autostart, xendomains};
+use crate::{here, libvirtd, managed_vms, start_hook, xen_autostart, xendomains};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.
@@ -51,6 +51,7 @@ impl AutostartWatch {
         let vms = managed_vms::of_cluster(host);
         let mut notes = if has_libvirt { managed_vms::end_autostart(paths, &vms)? } else { Vec::new() };
         notes.extend(managed_vms::end_definitions(paths, &vms)?);
+        notes.extend(start_hook::install(paths, &vms)?);
         // Read once without the lock, so that hung storage blocks here and not while the lock is held.
         if has_xen && !xen_autostart::of(paths, &vms)?.is_empty() {
             let _lock = here::lock(paths)?;

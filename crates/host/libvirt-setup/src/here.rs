@@ -173,6 +173,7 @@ pub fn follow(paths: &Paths, tell: impl Fn(&str)) -> ! {
 pub fn close(host: &Host) -> Result<(), HostError> {
     let _lock = lock(&host.paths)?;
     xendomains::restore(host)?;
+    crate::start_hook::remove(&host.paths)?;
     take_back(host)
 }
 

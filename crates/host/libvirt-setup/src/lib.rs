@@ -16,6 +16,7 @@ mod lockspace;
 mod managed_vms;
 pub mod requests;
 mod settings;
+pub mod start_hook;
 pub mod xen_autostart;
 mod xendomains;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use hafen_cib::{Cib, Document};
 use hafen_client::{Client, REPLY_TIMEOUT};
 use hafen_peer::request::vm::ManagedVm;
-use hafen_system::{Host, HostError, Paths, disk, services};
+use hafen_system::{Host, HostError, Paths, disk, inspect, services};
 use hafen_vm_config::{VirtualMachine, VmAgent, XlConfig, virtual_machines};
 
 const VIRSH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -50,6 +50,10 @@ pub(super) fn of(cib: &Cib) -> Vec<ManagedVm> {
     virtual_machines(cib).into_iter().filter_map(managed_vm).collect()
 }
 
+fn uuid(domain: &Document) -> Option<String> {
+    Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase())
+}
+
 /// Reads a VM's definition and links on this host.
 pub(crate) trait VmFiles {
     fn text(&self, paths: &Paths) -> Option<String>;
@@ -65,6 +69,8 @@ pub(crate) trait VmFiles {
     fn lacks_definition(&self, paths: &Paths) -> bool;
     /// Whether libvirt has its own definition, from which `virsh start` would run the VM.
     fn is_defined_twice(&self, paths: &Paths) -> bool;
+    /// Whether libvirt has a definition of another domain with the VM's name.
+    fn has_namesake(&self, paths: &Paths) -> bool;
     /// Returns the domain name, the driver's URI and the autostart link, if libvirtd starts the VM at boot.
     fn autostart(&self, paths: &Paths) -> Option<(String, &'static str, PathBuf)>;
     /// Whether the VM uses libvirt's Xen driver.
@@ -128,6 +134,15 @@ impl VmFiles for ManagedVm {
     fn is_defined_twice(&self, paths: &Paths) -> bool {
         let files = |name| DEFINITIONS.map(|(_, folder)| format!("{folder}/{name}.xml"));
         self.name(paths).into_iter().flat_map(files).any(|file| paths.at(file).exists())
+    }
+
+    fn has_namesake(&self, paths: &Paths) -> bool {
+        let Some((name, own)) = self.name(paths).zip(self.domain(paths).as_ref().and_then(uuid)) else {
+            return false;
+        };
+        let defined =
+            |folder| uuid(&Document::parse(&inspect::text(paths.at(format!("{folder}/{name}.xml")))).ok()?);
+        DEFINITIONS.iter().filter_map(|(_, folder)| defined(folder)).any(|other| other != own)
     }
 
     fn autostart(&self, paths: &Paths) -> Option<(String, &'static str, PathBuf)> {
@@ -194,8 +209,6 @@ fn has_libvirt_records(paths: &Paths, name: &str) -> bool {
 /// Removes libvirt's own definitions of the VMs that Hafen starts from another definition, and keeps a backup. libvirt writes the
 /// definition again at each block job of a VM that was imported while running. Returns a note for each.
 pub(super) fn end_definitions(paths: &Paths, vms: &[ManagedVm]) -> Result<Vec<String>, HostError> {
-    let uuid =
-        |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
     let mut notes = Vec::new();
     for vm in vms.iter().filter(|vm| vm.has_own_agent) {
         let Some((name, own)) = vm.name(paths).zip(vm.domain(paths).as_ref().and_then(uuid)) else {

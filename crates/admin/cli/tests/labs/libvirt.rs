@@ -297,6 +297,11 @@ fn full_an_imported_guest_does_not_get_its_definition_back() {
 }
 
 #[test]
+fn full_libvirt_refuses_a_second_copy_from_its_own_definition() {
+    mistakes::libvirt_refuses_a_second_copy_from_its_own_definition();
+}
+
+#[test]
 fn huge_pages_and_tpms_are_checked_at_the_import() {
     hosts::huge_pages_and_tpms_are_checked();
 }

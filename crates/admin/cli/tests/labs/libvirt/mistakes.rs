@@ -53,6 +53,29 @@ pub(crate) fn an_imported_guest_does_not_get_its_definition_back() -> Option<()>
     Some(())
 }
 
+pub(crate) fn libvirt_refuses_a_second_copy_from_its_own_definition() -> Option<()> {
+    let fixture = Fixture::cluster(2)?;
+    let config = fixture.define(1, |xml| xml);
+    for host in ["host1", "host2"] {
+        fixture.run(host, &format!("virsh define {config}"));
+    }
+    fixture.add(1, "/etc/libvirt/qemu/vm1.xml", "");
+    fixture.runs_on("host1", 1);
+    until("both hosts have the hook", || {
+        fixture
+            .hosts()
+            .all(|host| fixture.run(host, "find /etc/libvirt -name hafen -executable").lines().count() == 2)
+    });
+    let refusal = fixture.try_run("host2", "virsh start vm1");
+    assert!(refusal.contains("The cluster runs vm1 on host1") && refusal.ends_with("exit 1"), "{refusal}");
+    fixture.run("host1", "hafen vm migrate vm1 host2 --wait");
+    fixture.runs_on("host2", 1);
+    assert!(fixture.try_run("host1", "virsh start vm1").contains("The cluster runs vm1 on host2"));
+    fixture.lab.power().off("host2").expect("off");
+    fixture.runs_on("host1", 2);
+    Some(())
+}
+
 pub(crate) fn a_vm_that_cannot_fail_over_or_migrate_is_named() -> Option<()> {
     let fixture = Fixture::cluster(2)?;
     let (shared, [first, second]) = (fixture.shared(), fixture.tiny("vm1", "--disk 2M"));
