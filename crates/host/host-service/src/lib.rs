@@ -39,6 +39,7 @@ mod vm_requests;
 mod volume_users;
 mod volumes;
 mod watchdog;
+mod worker;
 mod xl;
 mod xl_disks;
 
@@ -47,6 +48,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
+use hafen_libvirt_setup::start_hook;
 use hafen_operations::hypervisor::released;
 use hafen_rpc::frame::{self, CLIENT_BYTES_MAXIMUM};
 use hafen_rpc::{Request, Welcome};
@@ -91,6 +93,13 @@ pub fn serve() -> io::Result<()> {
     }
     if let Ok(order) = std::env::var(selftest::watch::WORKER_VARIABLE) {
         return selftest::watch::work(&order);
+    }
+    if std::env::var_os(self_failure::power_guard::WORKER_VARIABLE).is_some() {
+        return self_failure::power_guard::work();
+    }
+    if let Ok(domain) = std::env::var(start_hook::VARIABLE) {
+        let refusal = start_hook::refusal(&hafen_system::Paths::default(), &domain);
+        return io::stdout().write_all(refusal.unwrap_or_default().as_bytes());
     }
     if let Ok(domain) = std::env::var(hafen_hypervisor::libvirt::freeze::GUARD_VARIABLE) {
         return hafen_hypervisor::libvirt::freeze::run_guard(&domain);

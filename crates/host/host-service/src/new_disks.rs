@@ -8,9 +8,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Seek, SeekFrom};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -27,7 +25,7 @@ use hafen_operations::images::{DescribeImage, StoredImage, UploadChunk};
 use hafen_site_config::Site;
 use hafen_storage::drbd::pool::Volume;
 use hafen_storage::volumes::{change, named};
-use hafen_sys::{CommandHooks, Deadline, Fsync, Signal};
+use hafen_sys::{Deadline, Fsync, Signal};
 use hafen_system::{Paths, disk};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use serde::de::DeserializeOwned;
@@ -143,10 +141,7 @@ fn remove(RemoveDisk { disk, identity }: &RemoveDisk) -> Result<(), String> {
 
 /// Starts the writer. It gets the lock as its standard input, so the lock is never free in between.
 fn launch(record: &Record, lock: File) -> io::Result<()> {
-    let mut command = Command::new("/proc/self/exe");
-    command.arg0("hafen").arg("hypervisor").env(WRITER_VARIABLE, &record.0);
-    let mut child = command.stdin(lock).stdout(Stdio::null()).stderr(Stdio::null()).new_session().spawn()?;
-    thread::spawn(move || child.wait());
+    crate::worker::detach(crate::worker::command().env(WRITER_VARIABLE, &record.0), lock)?;
     Ok(())
 }
 

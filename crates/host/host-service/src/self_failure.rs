@@ -4,6 +4,8 @@
 //! order names, and only while it is empty. Every method begins with `own_host`, and only a host with its own systemd is reset or
 //! powered off. So a daemon that shares another system's kernel, as in a lab, cannot take that system down.
 
+pub(crate) mod power_guard;
+
 use std::fs;
 use std::path::PathBuf;
 
@@ -87,8 +89,9 @@ fn fail(
     check()?;
     disk::write_whole(&marker(host), call.attempt.as_bytes(), 0o600).map_err(text)?;
     let done = match call.act {
-        // The caller has the cluster do that.
-        Act::Fence | Act::FenceByLease => Ok(()),
+        // The caller has the cluster fence the host.
+        Act::Fence => power_guard::start().map_err(text),
+        Act::FenceByLease => Ok(()),
         Act::StopFeeding => crate::watchdog::suspend_feeding(host, true),
         Act::PowerOff => host.services.power_off().map_err(text),
         // Like a crash, this stops no service and takes no leave.

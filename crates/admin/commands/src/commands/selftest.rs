@@ -17,8 +17,7 @@ use crate::exit::WrongInput;
 use crate::target;
 
 const DISRUPTIVE_WARNING: &str = "Each host is emptied and then really failed, once for each way of fencing. Its VMs migrate to \
-    the other hosts first. A step that could endanger another VM is skipped. A wrong outlet can leave an empty host switched \
-    off, so you need a way to switch each host on.";
+    the other hosts first. A step that could endanger another VM is skipped. A wrong outlet restarts another empty host.";
 
 pub(super) fn run(arguments: &SelftestArguments, connection: &ConnectionOptions) -> anyhow::Result<ExitCode> {
     let folder = arguments.report.as_deref().and_then(Path::parent);

@@ -7,7 +7,6 @@
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -82,13 +81,8 @@ fn text(error: impl ToString) -> String {
     error.to_string()
 }
 
-/// Starts the worker. It gets the lock as its standard input, so the lock is never free in between.
 fn launch(conversion: &Conversion, lock: File) -> io::Result<()> {
-    let mut command = Command::new("/proc/self/exe");
-    command.arg0("hafen").arg("hypervisor").env(WORKER_VARIABLE, &conversion.token);
-    let mut child = command.stdin(lock).stdout(Stdio::null()).stderr(Stdio::null()).new_session().spawn()?;
-    thread::spawn(move || child.wait());
-    Ok(())
+    crate::worker::detach(crate::worker::command().env(WORKER_VARIABLE, &conversion.token), lock)
 }
 
 /// The raw copies that virt-v2v reads.

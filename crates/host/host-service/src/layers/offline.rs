@@ -6,10 +6,8 @@
 use std::cell::Cell;
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_hypervisor::{backup, device_lock, program};
@@ -65,11 +63,7 @@ fn poll(call: &AdvanceLayersOffline) -> io::Result<LayerProgress> {
             return Ok(progress);
         }
     }
-    // The worker gets the lock as its standard input, so the lock is never free in between.
-    let mut command = Command::new("/proc/self/exe");
-    command.arg0("hafen").arg("hypervisor").env(WORKER_VARIABLE, order);
-    let mut child = command.stdin(lock).stdout(Stdio::null()).stderr(Stdio::null()).new_session().spawn()?;
-    thread::spawn(move || child.wait());
+    crate::worker::detach(crate::worker::command().env(WORKER_VARIABLE, order), lock)?;
     Ok(LayerProgress::Started)
 }
 

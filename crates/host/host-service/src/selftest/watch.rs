@@ -4,14 +4,12 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::thread;
+use std::process::Command;
 use std::time::Duration;
 
 use hafen_operations::selftest::calls::{ReadWatch, StartWatch, StopWatch, WATCH_MS_MAXIMUM, Watch};
-use hafen_sys::{CommandHooks, Deadline, Fsync};
+use hafen_sys::{Deadline, Fsync};
 use hafen_system::inspect::entries;
 
 use super::ping::Pinger;
@@ -32,9 +30,7 @@ pub(super) fn add_to(methods: &mut Methods) {
     methods.add(move |call: StartWatch| {
         // The worker could not report why it cannot send.
         Pinger::open(&call.target)?;
-        let mut worker = Command::new("/proc/self/exe");
-        worker.arg0("hafen").arg("hypervisor");
-        start(Path::new(RECORDS), &call, worker).map_err(failed)
+        start(Path::new(RECORDS), &call, crate::worker::command()).map_err(failed)
     });
     methods.add(move |ReadWatch { token }| read(&folder(Path::new(RECORDS), &token)).map_err(failed));
     methods.add(move |StopWatch { token }| remove(&folder(Path::new(RECORDS), &token)).map_err(failed));
@@ -54,9 +50,7 @@ pub(super) fn start(records: &Path, call: &StartWatch, mut worker: Command) -> i
     }
     // As its working directory, the folder cannot be confused with a later one of the same name.
     worker.env(WORKER_VARIABLE, serde_json::to_string(call)?).current_dir(&folder);
-    let mut child = worker.stdin(lock).stdout(Stdio::null()).stderr(Stdio::null()).new_session().spawn()?;
-    thread::spawn(move || child.wait());
-    Ok(())
+    crate::worker::detach(&mut worker, lock)
 }
 
 pub(super) fn read(folder: &Path) -> io::Result<Option<Watch>> {
