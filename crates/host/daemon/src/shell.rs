@@ -73,14 +73,20 @@ pub fn run(
         .enable_all()
         .build()
         .map_err(DaemonError::system("start", "the event loop"))?;
-    runtime.block_on(serve(bus::complete(config)?, agents, network))
+    let power_off = runtime.block_on(serve(bus::complete(config)?, agents, network))?;
+    // This closes the clients' connections.
+    drop(runtime);
+    if let Some(power_off) = power_off {
+        power_off.wait();
+    }
+    Ok(())
 }
 
 async fn serve(
     config: DaemonConfig,
     agents: Agents,
     network: Option<InjectedNetwork>,
-) -> Result<(), DaemonError> {
+) -> Result<Option<leaving::PowerOff>, DaemonError> {
     for folder in [&config.run_dir, &config.store_dir] {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }

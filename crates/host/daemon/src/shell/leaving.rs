@@ -7,6 +7,30 @@
 
 use super::*;
 
+/// Time between the end of the daemon and the power-off, which ends all logins. `hafen shutdown --all` reports its result in it.
+const POWER_OFF_DELAY: Duration = Duration::from_secs(3);
+
+/// The power-off of this host. It has its own thread, so that nothing which hangs at the daemon's end can keep the host on.
+pub(super) struct PowerOff(std::thread::JoinHandle<()>);
+
+impl PowerOff {
+    fn begin() -> Self {
+        Self(std::thread::spawn(|| {
+            std::thread::sleep(POWER_OFF_DELAY);
+            let services = hafen_system::services::Services::find(&hafen_system::Paths::default());
+            if let Err(error) = services.and_then(|services| services.power_off()) {
+                tracing::error!("this host stays on: {error}");
+            }
+        }))
+    }
+
+    /// Waits until the service manager has the order.
+    pub(super) fn wait(self) {
+        // A panic has printed its own message.
+        let _ = self.0.join();
+    }
+}
+
 /// The requests for this host to leave the cluster, and their outcome.
 #[derive(Debug, Default)]
 pub(super) struct ShutdownState {
@@ -70,7 +94,7 @@ impl Shell {
 
     /// Ends the daemon, and powers the host off if requested. An unrequested exit is an error, so that the service manager
     /// restarts the daemon.
-    pub(super) async fn end(&mut self, reason: String) -> Result<(), DaemonError> {
+    pub(super) async fn end(&mut self, reason: String) -> Result<Option<PowerOff>, DaemonError> {
         self.release_watchdog().await;
         if !self.leaving.done && self.leaving.unanswered.is_empty() {
             return Err(DaemonError::Ended(reason));
@@ -80,12 +104,8 @@ impl Shell {
             tracing::error!(
                 "this host stays on: it still runs resources that the cluster does not manage now"
             );
-        } else if self.leaving.powers_off {
-            let services = hafen_system::services::Services::find(&hafen_system::Paths::default());
-            if let Err(error) = services.and_then(|services| services.power_off()) {
-                tracing::error!("this host stays on: {error}");
-            }
+            return Ok(None);
         }
-        Ok(())
+        Ok(self.leaving.powers_off.then(PowerOff::begin))
     }
 }
