@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, FileTypeExt, OpenOptionsExt};
 use std::path::Path;
+use std::time::Duration;
 
 /// The unit of all I/O. It suits devices with sectors of 512 and of 4,096 bytes.
 pub const DISK_BLOCK_BYTES: usize = 4096;
@@ -19,6 +20,31 @@ const TRANSFER_LIMIT_BYTES: usize = 16 * 1024 * 1024;
 pub struct SharedDisk {
     file: File,
     size_bytes: u64,
+    is_on_nfs: bool,
+}
+
+/// Decides when to close a file on NFS that several hosts keep open.
+///
+/// After a restart, Linux's NFS 4 server gives a delegation to the first host that reclaims the file. That host cannot return it in
+/// the grace period unless it closes the file. The other hosts wait for it until that period has ended, and so lose all their
+/// locks: their VMs get I/O errors for good. A restart shows only as a stall, so the file is closed after each stall, and for a
+/// while after it, because the kernel tries the return only once a second.
+#[derive(Debug, Default)]
+pub struct Stalls {
+    closes_left: u32,
+}
+
+impl Stalls {
+    /// A client waits longer than this before it connects again.
+    const STALL: Duration = Duration::from_secs(1);
+    const CLOSES: u32 = 10;
+
+    /// Takes the duration of some I/O. Returns whether to close the disk until the next I/O.
+    pub fn must_close(&mut self, disk: Option<&SharedDisk>, took: Duration) -> bool {
+        self.closes_left =
+            if took >= Self::STALL { Self::CLOSES } else { self.closes_left.saturating_sub(1) };
+        self.closes_left > 0 && disk.is_some_and(SharedDisk::is_on_nfs)
+    }
 }
 
 impl SharedDisk {
@@ -41,7 +67,8 @@ impl SharedDisk {
         let opened = File::options().read(true).write(writable).custom_flags(FLAGS).open(path);
         let mut file = opened.map_err(explained)?;
         let size_bytes = file.seek(SeekFrom::End(0))?;
-        Ok(Self { file, size_bytes })
+        let is_on_nfs = kind.is_file() && rustix::fs::fstatfs(&file)?.f_type == rustix::fs::NFS_SUPER_MAGIC;
+        Ok(Self { file, size_bytes, is_on_nfs })
     }
 
     /// Creates a file of zeros that only root can read. All blocks are written, so a full file system cannot fail a later write.
@@ -60,6 +87,11 @@ impl SharedDisk {
             Ok(disk)
         };
         fill().inspect_err(|_| drop(fs::remove_file(path)))
+    }
+
+    /// Whether this is a file on NFS.
+    pub fn is_on_nfs(&self) -> bool {
+        self.is_on_nfs
     }
 
     /// The size at the time of opening.
@@ -136,6 +168,19 @@ mod tests {
         let read = second.read(298 * BLOCK, 2 * DISK_BLOCK_BYTES).expect("read");
         assert_eq!(&read[DISK_BLOCK_BYTES..DISK_BLOCK_BYTES + 5], b"slot\0");
         assert!(second.write(0, b"x").is_err());
+    }
+
+    #[test]
+    fn a_file_on_nfs_is_closed_for_some_rounds_after_a_stall() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let local = SharedDisk::create_file(&folder.path().join("disk"), BLOCK).expect("created");
+        assert!(!Stalls::default().must_close(Some(&local), Duration::from_secs(3)));
+        let file = SharedDisk { is_on_nfs: true, ..local };
+        let (mut stalls, quick) = (Stalls::default(), Duration::from_millis(5));
+        assert!(!stalls.must_close(Some(&file), quick));
+        assert!(stalls.must_close(Some(&file), Duration::from_secs(3)));
+        let closes = (0..100).take_while(|_| stalls.must_close(Some(&file), quick)).count();
+        assert!((5..20).contains(&closes), "{closes}");
     }
 
     #[test]

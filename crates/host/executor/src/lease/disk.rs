@@ -6,9 +6,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel};
+use std::time::Instant;
 
 use hafen_lease::disk::{Reading, Round};
-use hafen_sys::SharedDisk;
+use hafen_sys::{SharedDisk, Stalls};
 
 use crate::guard::Wake;
 
@@ -79,11 +80,13 @@ impl Disk {
 
 fn serve(work: Work) {
     hafen_sys::raise_thread_priority();
-    let (mut lock, mut disk) = (None, None);
+    let (mut lock, mut disk, mut stalls) = (None, None, Stalls::default());
     for round in &work.rounds {
+        let began = Instant::now();
         let result = wait_for_earlier_writes(&work.lock, &mut lock).and_then(|()| run(&round, &mut disk));
+        let must_close = stalls.must_close(disk.as_ref(), began.elapsed());
         // The path may lead to a new device by the next round. The lease verifies its header before it writes again.
-        if !result.as_ref().is_ok_and(|reading| reading.is_ours) {
+        if must_close || !result.as_ref().is_ok_and(|reading| reading.is_ours) {
             disk = None;
         }
         if work.wake.send(Wake::RoundEnded(round.number, result.map_err(|error| error.to_string()))).is_err()

@@ -30,6 +30,10 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(5);
 const HEADER_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause before the disk is opened again after an error.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// I/O on NFS that takes this long may have met a restart of the server. The link is down by then.
+const NFS_STALL: Duration = Duration::from_secs(2);
+/// How long the file is closed after that, for the reason given at [`hafen_sys::Stalls`].
+const NFS_PAUSE: Duration = Duration::from_secs(4);
 /// Interval of the check whether the process should end.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Limit of waiting packets in each direction. Further ones are dropped.
@@ -192,7 +196,14 @@ fn retry(settings: &Settings, verb: &str, work: impl Fn() -> io::Result<()>) {
             let _ = writeln!(io::stderr(), "{text}");
             logged = text;
         }
-        thread::sleep(RETRY_PAUSE);
+        thread::sleep(if error.kind() == io::ErrorKind::TimedOut { NFS_PAUSE } else { RETRY_PAUSE });
+    }
+}
+
+fn must_not_have_stalled(disk: &SharedDisk, began: Instant) -> io::Result<()> {
+    match disk.is_on_nfs() && began.elapsed() >= NFS_STALL {
+        true => Err(io::Error::new(io::ErrorKind::TimedOut, "the NFS server has stalled")),
+        false => Ok(()),
     }
 }
 
@@ -214,6 +225,7 @@ fn write(settings: &Settings, packets: &Receiver<Packet>) -> io::Result<()> {
         }
         let (offset, bytes) = writer.pack(&mut queue);
         disk.write(start + offset, &bytes)?;
+        must_not_have_stalled(&disk, began)?;
         thread::sleep(WRITE_INTERVAL.saturating_sub(began.elapsed()));
     }
 }
@@ -222,8 +234,9 @@ fn read(settings: &Settings, packets: &SyncSender<Packet>) -> io::Result<()> {
     let disk = SharedDisk::open_read_only(Path::new(&settings.disk.path))?;
     let (mut reader, start) = (Reader::new(&settings.disk.disk_id), outbox_offset(1 - settings.side));
     loop {
-        let (offset, length) = reader.range();
+        let ((offset, length), began) = (reader.range(), Instant::now());
         let received = reader.unpack(&disk.read(start + offset, length)?);
+        must_not_have_stalled(&disk, began)?;
         if received.is_empty() {
             thread::sleep(POLL_INTERVAL);
         }
