@@ -19,11 +19,12 @@ macro_rules! guest_files {
     };
 }
 
-const SOURCES: [(&str, &str); 9] = guest_files![
+const SOURCES: [(&str, &str); 10] = guest_files![
     "build.sh",
     "init",
     "libvirt.sh",
     "qemu-wrapper.sh",
+    "writer.c",
     "demo/init",
     "demo/agent",
     "demo/work",
@@ -165,6 +166,16 @@ fn build(script: &str, name: &str, finished: &str, note: &str) -> anyhow::Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_program_has_each_file_that_its_scripts_read() {
+        let read = SOURCES.iter().flat_map(|(_, text)| text.split("\"$here/").skip(1));
+        let names: Vec<&str> = read.filter_map(|rest| rest.split('"').next()).collect();
+        assert!(names.contains(&"init"), "the scripts name their files in another way");
+        for name in names {
+            assert!(SOURCES.iter().any(|(own, _)| *own == name), "{name}");
+        }
+    }
 
     #[test]
     fn only_the_interactive_demo_needs_corosync_and_ifupdown() {
