@@ -35,8 +35,8 @@ pub struct Stalls {
 }
 
 impl Stalls {
-    /// A client waits longer than this before it connects again.
-    const STALL: Duration = Duration::from_secs(1);
+    /// I/O that takes this long may have met a restart: a client waits longer before it connects again.
+    pub const STALL: Duration = Duration::from_secs(1);
     const CLOSES: u32 = 10;
 
     /// Takes the duration of some I/O. Returns whether to close the disk until the next I/O.

@@ -12,7 +12,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hafen_sys::{SharedDisk, spawn_isolated};
+use hafen_sys::{SharedDisk, Stalls, spawn_isolated};
 use hafen_system::corosync_conf::{CorosyncConf, DiskLink};
 use hafen_system::host::parse_conf;
 use hafen_system::surroundings::processes_named;
@@ -30,9 +30,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(5);
 const HEADER_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause before the disk is opened again after an error.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// I/O on NFS that takes this long may have met a restart of the server. The link is down by then.
-const NFS_STALL: Duration = Duration::from_secs(2);
-/// How long the file is closed after that, for the reason given at [`hafen_sys::Stalls`].
+/// How long a file on NFS is closed after a stall, for the reason given at [`Stalls`].
 const NFS_PAUSE: Duration = Duration::from_secs(4);
 /// Interval of the check whether the process should end.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -40,6 +38,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const QUEUE_PACKETS_MAXIMUM: usize = 128;
 /// The interface's MTU.
 const PACKET_BYTES_MAXIMUM: usize = 1500;
+
+/// Asks Corosync whether another link carries the ring.
+type IsSpare<'a> = &'a dyn Fn() -> bool;
 
 /// This host's end of the link.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,7 +133,7 @@ pub fn run(host: &Host) -> Result<(), HostError> {
         None => Ok(None),
     };
     if let Some(settings) = present()? {
-        start_threads(create_interface(&host.paths, settings.side)?, &settings)
+        start_threads(create_interface(&host.paths, settings.side)?, host, &settings)
             .map_err(HostError::system("start the threads of", INTERFACE))?;
         // Reading a page back could wait for the disk. The link also works without this.
         let _ = hafen_sys::lock_memory();
@@ -155,19 +156,32 @@ pub fn run(host: &Host) -> Result<(), HostError> {
 fn may_end(host: &Host, link: u8) -> bool {
     let corosync = inspect::text(host.paths.at("/run/corosync.pid")).parse();
     let is_replaced = fs::read_link("/proc/self/exe").is_ok_and(|path| !path.exists());
-    let has_other_link = || corosync_links::links(host).iter().any(|one| one.connected && one.link != link);
-    !corosync.is_ok_and(hafen_sys::is_running) || is_replaced && has_other_link()
+    !corosync.is_ok_and(hafen_sys::is_running) || is_replaced && has_other_link(host, link)
 }
 
-fn start_threads(mut output: File, settings: &Settings) -> io::Result<()> {
+fn has_other_link(host: &Host, link: u8) -> bool {
+    corosync_links::links(host).iter().any(|one| one.connected && one.link != link)
+}
+
+fn start_threads(mut output: File, host: &Host, settings: &Settings) -> io::Result<()> {
     let (to_disk, from_interface) = sync_channel(QUEUE_PACKETS_MAXIMUM);
     let (to_interface, from_disk) = sync_channel::<Packet>(QUEUE_PACKETS_MAXIMUM);
-    spawn_isolated("disk-writer", (settings.clone(), from_interface), |(settings, packets)| {
-        retry(&settings, "write", || write(&settings, &packets));
-    })?;
-    spawn_isolated("disk-reader", (settings.clone(), to_interface), |(settings, packets)| {
-        retry(&settings, "read", || read(&settings, &packets));
-    })?;
+    spawn_isolated(
+        "disk-writer",
+        (host.clone(), settings.clone(), from_interface),
+        |(host, settings, packets)| {
+            let is_spare = || has_other_link(&host, settings.disk.link);
+            retry(&settings, "write", &is_spare, || write(&settings, &packets, &is_spare));
+        },
+    )?;
+    spawn_isolated(
+        "disk-reader",
+        (host.clone(), settings.clone(), to_interface),
+        |(host, settings, packets)| {
+            let is_spare = || has_other_link(&host, settings.disk.link);
+            retry(&settings, "read", &is_spare, || read(&settings, &packets, &is_spare));
+        },
+    )?;
     let (mut input, side) = (output.try_clone()?, settings.side);
     thread::Builder::new().name("from-interface".to_owned()).spawn(move || {
         let mut buffer = [0; PACKET_BYTES_MAXIMUM];
@@ -188,7 +202,7 @@ fn start_threads(mut output: File, settings: &Settings) -> io::Result<()> {
 }
 
 /// Repeats `work` after each error, and logs an error unless it is the same as the last.
-fn retry(settings: &Settings, verb: &str, work: impl Fn() -> io::Result<()>) {
+fn retry(settings: &Settings, verb: &str, is_spare: IsSpare<'_>, work: impl Fn() -> io::Result<()>) {
     let mut logged = String::new();
     while let Err(error) = work() {
         let text = format!("the link through the lease disk cannot {verb} {}: {error}", settings.disk.path);
@@ -196,18 +210,24 @@ fn retry(settings: &Settings, verb: &str, work: impl Fn() -> io::Result<()>) {
             let _ = writeln!(io::stderr(), "{text}");
             logged = text;
         }
-        thread::sleep(if error.kind() == io::ErrorKind::TimedOut { NFS_PAUSE } else { RETRY_PAUSE });
+        let pause = if error.kind() == io::ErrorKind::TimedOut { NFS_PAUSE } else { RETRY_PAUSE };
+        let began = Instant::now();
+        thread::sleep(RETRY_PAUSE);
+        while began.elapsed() < pause && is_spare() {
+            thread::sleep(CHECK_INTERVAL);
+        }
     }
 }
 
-fn must_not_have_stalled(disk: &SharedDisk, began: Instant) -> io::Result<()> {
-    match disk.is_on_nfs() && began.elapsed() >= NFS_STALL {
+/// Fails if the file is to be closed for a while. That would split a ring that only this link carries.
+fn check_stall(is_on_nfs: bool, took: Duration, is_spare: IsSpare<'_>) -> io::Result<()> {
+    match is_on_nfs && took >= Stalls::STALL && is_spare() {
         true => Err(io::Error::new(io::ErrorKind::TimedOut, "the NFS server has stalled")),
         false => Ok(()),
     }
 }
 
-fn write(settings: &Settings, packets: &Receiver<Packet>) -> io::Result<()> {
+fn write(settings: &Settings, packets: &Receiver<Packet>, is_spare: IsSpare<'_>) -> io::Result<()> {
     let (disk, start) = (SharedDisk::open(Path::new(&settings.disk.path))?, outbox_offset(settings.side));
     let mut writer = Writer::resume(&settings.disk.disk_id, &disk.read(start, outbox::BYTES)?);
     let (mut queue, mut checked) = (Vec::new(), None::<Instant>);
@@ -225,18 +245,18 @@ fn write(settings: &Settings, packets: &Receiver<Packet>) -> io::Result<()> {
         }
         let (offset, bytes) = writer.pack(&mut queue);
         disk.write(start + offset, &bytes)?;
-        must_not_have_stalled(&disk, began)?;
+        check_stall(disk.is_on_nfs(), began.elapsed(), is_spare)?;
         thread::sleep(WRITE_INTERVAL.saturating_sub(began.elapsed()));
     }
 }
 
-fn read(settings: &Settings, packets: &SyncSender<Packet>) -> io::Result<()> {
+fn read(settings: &Settings, packets: &SyncSender<Packet>, is_spare: IsSpare<'_>) -> io::Result<()> {
     let disk = SharedDisk::open_read_only(Path::new(&settings.disk.path))?;
     let (mut reader, start) = (Reader::new(&settings.disk.disk_id), outbox_offset(1 - settings.side));
     loop {
         let ((offset, length), began) = (reader.range(), Instant::now());
         let received = reader.unpack(&disk.read(start + offset, length)?);
-        must_not_have_stalled(&disk, began)?;
+        check_stall(disk.is_on_nfs(), began.elapsed(), is_spare)?;
         if received.is_empty() {
             thread::sleep(POLL_INTERVAL);
         }
@@ -263,6 +283,15 @@ mod tests {
     }
 
     #[test]
+    fn a_stall_on_nfs_pauses_only_a_link_that_the_ring_can_spare() {
+        let unasked = || panic!("Corosync is asked only after a stall");
+        assert!(check_stall(true, Stalls::STALL / 2, &unasked).is_ok());
+        assert!(check_stall(false, Stalls::STALL, &unasked).is_ok());
+        assert!(check_stall(true, Stalls::STALL, &|| false).is_ok());
+        assert!(check_stall(true, Stalls::STALL, &|| true).is_err());
+    }
+
+    #[test]
     fn the_interface_stays_while_the_dlm_runs() {
         let root = tempfile::tempdir().expect("a folder");
         let paths = Paths::new(root.path());
@@ -284,7 +313,7 @@ mod tests {
         let (sender, packets) = sync_channel(1);
         sender.send(vec![1]).expect("queued");
         drop(sender);
-        let error = write(&Settings { disk, side: 0 }, &packets).expect_err("refused");
+        let error = write(&Settings { disk, side: 0 }, &packets, &|| true).expect_err("refused");
         assert!(error.to_string().contains("not the lease disk"), "{error}");
         assert!(fs::read(&path).expect("read") == content);
     }
