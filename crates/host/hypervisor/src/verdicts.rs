@@ -37,6 +37,10 @@ pub fn save(name: &str, value: &impl Serialize) -> io::Result<()> {
     hafen_sys::write_atomic(&folder.join(name), &temporary, 0o600, Fsync::Nothing, &bytes)
 }
 
+pub fn remove(name: &str) {
+    let _ = fs::remove_file(Path::new(FOLDER).join(name));
+}
+
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct GuestVerdict {
     pub run: u64,

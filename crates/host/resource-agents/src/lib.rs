@@ -19,6 +19,7 @@ mod image_locks;
 mod json_lines;
 mod late_writes;
 mod libvirt;
+mod lost_locks;
 mod monitor_scripts;
 pub mod operation;
 pub mod ping;
@@ -121,8 +122,12 @@ pub fn agent_of(program: &Path) -> Option<&str> {
 /// - `qemu-receiver`: the path of its socket. It returns only on an error.
 /// - `kvm-works`: the path of a kernel. It prints `yes` or `no`.
 /// - `firmware-keeper`: the folder of a domain's UEFI variables and TPM on this host.
+/// - `lost-locks`: the ID of a QEMU's process.
 /// - `systemd`: an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {
+    if action == "stop" {
+        lost_locks::forget();
+    }
     match name {
         "libvirt" => late_writes::with_last_read(action, libvirt::main, late_writes::stored_disks),
         "qemu" => late_writes::with_last_read(action, qemu::main, late_writes::qemu_disks),
@@ -142,6 +147,7 @@ pub fn main(name: &str, action: &str) -> i32 {
         hafen_hypervisor::firmware::KEEPER_COMMAND => {
             hafen_hypervisor::firmware::run_keeper(Path::new(action))
         }
+        lost_locks::COMMAND => lost_locks::main(action),
         "kvm-works" => accel::main(Path::new(action)),
         _ => {
             let unknown = AgentError::new(

@@ -48,7 +48,7 @@ pub use process::{
 };
 pub use run::{Capture, Captured, Finished, Runner, memory_file};
 pub use rustix::process::Signal;
-pub use shared_disk::{DISK_BLOCK_BYTES, SharedDisk, Stalls};
+pub use shared_disk::{DISK_BLOCK_BYTES, SharedDisk, Stalls, read_first_block};
 pub use tap::{create_tap, open_tun};
 pub use users::{GroupEntry, UserDatabase, UserEntry};
 pub use watchdog::WatchdogDevice;

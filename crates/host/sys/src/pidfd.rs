@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use rustix::process::{PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, Signal, pidfd_getfd, pidfd_open, pidfd_send_signal};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -32,6 +32,11 @@ impl PidFd {
             Err(Errno::SRCH) => Err(io::Error::new(io::ErrorKind::NotFound, "the process has ended")),
             other => Ok(other?),
         }
+    }
+
+    /// Returns a copy of one of the process's descriptors, which shares its position and its locks.
+    pub fn descriptor(&self, number: RawFd) -> io::Result<OwnedFd> {
+        Ok(pidfd_getfd(&self.0, number, PidfdGetfdFlags::empty())?)
     }
 
     /// Blocks until the process has exited, for at most `timeout` (`None`: no limit). Returns whether it has exited.

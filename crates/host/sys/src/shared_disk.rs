@@ -134,6 +134,11 @@ impl SharedDisk {
     }
 }
 
+/// Reads from the start of a file that may be open for direct I/O. Its position does not change.
+pub fn read_first_block(file: &File) -> io::Result<()> {
+    file.read_at(aligned(&mut Vec::new(), DISK_BLOCK_BYTES), 0).map(drop)
+}
+
 const FLAGS: i32 = libc::O_DIRECT | libc::O_DSYNC | libc::O_NOCTTY;
 
 fn explained(error: io::Error) -> io::Error {

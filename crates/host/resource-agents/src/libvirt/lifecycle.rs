@@ -11,7 +11,7 @@ use hafen_health::guest::GuestFault;
 use hafen_hypervisor::libvirt::client::{Client, Domain};
 use hafen_hypervisor::libvirt::identity::{Definition, DomainIdentity};
 use hafen_hypervisor::libvirt::state::{DomainState, Presence};
-use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu, xen};
+use hafen_hypervisor::libvirt::{LibvirtDriver, disks, qemu, recorded, xen};
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
 use hafen_hypervisor::power::shutdown;
 use hafen_hypervisor::{backup, firmware, verdicts};
@@ -23,7 +23,7 @@ use super::preparation::{Departure, after_leaving, before_start};
 use super::settle::settle_disks;
 use super::vm::{VmContext, VmStatus};
 use crate::operation::stored_definition;
-use crate::{absence, cluster, guest_failure, image_locks, monitor_scripts, shared_disks};
+use crate::{absence, cluster, guest_failure, image_locks, lost_locks, monitor_scripts, shared_disks};
 
 /// Interval at which the power button is pressed again, since a guest that is still booting misses it.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
@@ -248,6 +248,9 @@ pub(super) fn monitor(vm: &VmContext, is_probe: bool) -> Result<OcfCode, AgentEr
             guest_failure::check_running(&vm.parameters.resource, || vm.run(&status))?;
             monitor_scripts::run(&vm.parameters.monitor_scripts, vm.deadline)?;
             firmware::revive(&vm.identity);
+            if let Some((pid, _)) = recorded::run_of(&vm.identity) {
+                lost_locks::check(&vm.parameters.resource, pid, vm.deadline)?;
+            }
             // The guest works on without its TPM, so a restart is left to the administrator.
             if let Some(trouble) = firmware::trouble(&vm.identity) {
                 let why = trouble.describe(&vm.parameters.resource);

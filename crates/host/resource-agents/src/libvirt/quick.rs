@@ -6,16 +6,16 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use hafen_hypervisor::firmware;
-use hafen_hypervisor::libvirt::LibvirtDriver;
 use hafen_hypervisor::libvirt::client::Client;
 use hafen_hypervisor::libvirt::identity::DomainIdentity;
 use hafen_hypervisor::libvirt::state::DomainState;
+use hafen_hypervisor::libvirt::{LibvirtDriver, recorded};
 use hafen_hypervisor::verdicts;
 use hafen_sys::Deadline;
 
 use super::parameters::Parameters;
 use super::vm::run_of;
-use crate::PARAMETER;
+use crate::{PARAMETER, lost_locks};
 
 /// Timeout of the fast path. After it, the full agent runs.
 const LIMIT: Duration = Duration::from_millis(500);
@@ -41,7 +41,7 @@ pub fn quick_check(
         .then_some(move || state(&resource, parameters.driver) == Some(DomainState::Running))
 }
 
-/// Returns `None` if the state is unknown, or if the guest or its firmware has failed.
+/// Returns `None` if the state is unknown, if the guest or its firmware has failed, or if its locks are to be checked.
 fn state(resource: &str, driver: LibvirtDriver) -> Option<DomainState> {
     let (identity, deadline) = (DomainIdentity::noted(resource)?, Deadline::after(LIMIT));
     let mut kept = CONNECTION.lock().ok()?;
@@ -53,5 +53,8 @@ fn state(resource: &str, driver: LibvirtDriver) -> Option<DomainState> {
     let state = client.state(&domain).ok()?;
     *kept = Some((driver, client));
     let fault = verdicts::restart(resource, || run_of(driver, &identity, Some(&domain)));
-    state.map(DomainState::of).filter(|_| fault.is_none() && firmware::trouble(&identity).is_none())
+    let needs_reads = recorded::run_of(&identity).is_some_and(|(pid, _)| lost_locks::is_due(resource, pid));
+    state
+        .map(DomainState::of)
+        .filter(|_| fault.is_none() && !needs_reads && firmware::trouble(&identity).is_none())
 }

@@ -18,7 +18,7 @@ use super::launch::Launch;
 use super::migration::{self, MigrationOutcome};
 use super::parameters::Parameters;
 use crate::operation::OperationMeta;
-use crate::{absence, accel, cluster, image_locks, shared_disks};
+use crate::{absence, accel, cluster, image_locks, lost_locks, shared_disks};
 
 /// Upper bound of a monitor's default timeout for QEMU.
 const QMP_LIMIT: Duration = Duration::from_secs(20);
@@ -79,7 +79,7 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &OperationMeta) -> Res
                 absence::monitor_result(&resource, || shutdown::of_qemu(&instance))
             })),
         InstanceStatus::Unreachable(process, error) => Err(unreachable(process, &error)),
-        InstanceStatus::Seen(_, run_state, mut qmp) => {
+        InstanceStatus::Seen(process, run_state, mut qmp) => {
             match vm_state(&run_state, instance.must_not_run(&run_state)) {
                 // A restart would lose the unwritten data, and the storage would still be full. So resume the VM: QEMU pauses it
                 // again until there is space.
@@ -98,7 +98,11 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &OperationMeta) -> Res
                 VmState::Running => {
                     instance.remove_note(StateFile::Pause)?;
                     // A foreign copy that runs again is adopted.
-                    instance.remove_note(StateFile::Foreign).map(|()| OcfCode::Success)
+                    instance.remove_note(StateFile::Foreign)?;
+                    if let Ok(resource) = std::env::var("OCF_RESOURCE_INSTANCE") {
+                        lost_locks::check(&resource, process.pid, deadline)?;
+                    }
+                    Ok(OcfCode::Success)
                 }
                 VmState::NotHere(why) => {
                     eprintln!("INFO: {}: {why}", parameters.name);
