@@ -86,7 +86,7 @@ fn definitions(survey: &LibvirtSurvey, lines: &mut CheckResults) {
         }
         if !facts.defined_twice.is_empty() {
             let what = format!(
-                "`virsh start` on {host} can run a second copy of {} during maintenance",
+                "`virsh start` on {host} can run a second copy of {} during maintenance, without quorum, or while Hafen is stopped",
                 names(&facts.defined_twice)
             );
             lines.warning(

@@ -95,12 +95,16 @@ fn other_host<'a>(cib: &Cib, status: &'a StatusReport, id: &str) -> Option<&'a s
 pub fn refusal(paths: &Paths, domain: &str) -> Option<String> {
     let mut client = Client::connect(&paths.daemon_socket(), REPLY_TIMEOUT).ok()?;
     let cib = Cib::parse(&client.cib(false).ok()?).ok()?;
-    let mut vms = managed_vms::of(&cib);
-    vms.retain(|vm| vm.name(paths).as_deref() == Some(domain));
+    let (mut vms, status) = (managed_vms::of(&cib), client.brief_status().ok()?);
+    // The cluster's own start is then allowed before the files of the other VMs are read, whose storage may hang.
+    let is_starting =
+        |id: &str| status.resources.iter().any(|one| one.id == id && one.state == ResourceState::Starting);
+    vms.sort_by_key(|vm| !is_starting(&vm.id));
+    let mut named = vms.iter().filter(|vm| vm.name(paths).as_deref() == Some(domain));
+    let vm = named.next()?;
+    let id = &vm.id;
     // Two resources can give their domains one name, on different hosts.
-    let [vm] = vms.as_slice() else { return None };
-    let (status, id) = (client.brief_status().ok()?, &vm.id);
-    let host = other_host(&cib, &status, id).filter(|_| !vm.has_namesake(paths))?;
+    let host = other_host(&cib, &status, id).filter(|_| named.next().is_none() && !vm.has_namesake(paths))?;
     Some(format!(
         "The cluster runs {id} on {host}, and a second copy would damage its disks. To move it here, run `hafen vm migrate {id} {}`",
         status.host
@@ -165,6 +169,27 @@ mod tests {
         ] {
             assert_eq!(other_host(&plain, &allowing, "web"), None);
         }
+    }
+
+    #[test]
+    fn the_hook_is_installed_only_for_a_definition_of_libvirt_and_leaves_no_file() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let vm = |file: &str| {
+            disk::write_whole(&paths.at(file), b"<domain><name>web</name></domain>", 0o644).unwrap();
+            let (id, file) = ("web".into(), file.into());
+            [ManagedVm { id, file, stored: None, name: None, is_xl: false, has_own_agent: true }]
+        };
+        let modes = || {
+            FILES
+                .map(|file| fs::metadata(paths.at(file)).ok().map(|found| found.permissions().mode() & 0o777))
+        };
+        assert_eq!((install(&paths, &vm("/srv/web.xml")).unwrap(), modes()), (None, [None; 2]));
+        let own = vm("/etc/libvirt/qemu/web.xml");
+        assert!(install(&paths, &own).unwrap().is_some());
+        assert_eq!((install(&paths, &own).unwrap(), modes()), (None, [Some(0o755); 2]));
+        remove(&paths).unwrap();
+        assert_eq!(modes(), [None; 2]);
     }
 
     #[test]
