@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
 use std::process::Command;
 
 use hafen_remote_link::container::{FOLDER_INSIDE, folder_outside};
@@ -22,10 +21,8 @@ pub const OLD_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];
 
 /// Rewrites the parameters of a container's agent. The digest still covers the configured parameters, which are the same on all
 /// hosts.
-pub(crate) fn equip(parameters: &mut BTreeMap<String, String>, node: &str, program: &Path) {
+pub(crate) fn equip(parameters: &mut BTreeMap<String, String>, node: &str, program: &str) {
     let folder = folder_outside(&Paths::default(), node).display().to_string();
-    // After a package upgrade, the path ends in " (deleted)", and a new file has that name.
-    let program = program.display().to_string().trim_end_matches(" (deleted)").to_owned();
     let mut mounts = format!(" -v {folder}:{FOLDER_INSIDE} -v {program}:{PROGRAM}:ro");
     match parameters.get_mut("run_cmd").filter(|command| *command == REMOTE_DAEMON) {
         Some(command) => *command = format!("{PROGRAM} {}", ARGUMENTS.join(" ")),
@@ -95,7 +92,7 @@ mod tests {
         );
         let pairs = [("run_cmd", command), ("run_opts", &options), ("mount_points", "/a")];
         let mut parameters = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        equip(&mut parameters, "web-0", Path::new("/opt/hafen (deleted)"));
+        equip(&mut parameters, "web-0", "/opt/hafen");
         parameters
     }
 

@@ -113,7 +113,7 @@ fn equip(request: &mut wire::ExecutorRequest) {
 /// in `/run`.
 pub(crate) fn equip_operation(operation: &mut wire::Operation) {
     if let Some(node) = operation.meta.get(BUNDLE_NODE)
-        && let Ok(program) = std::env::current_exe()
+        && let Ok(program) = hafen_system::host::own_program()
     {
         crate::bundles::equip(&mut operation.parameters, node, &program);
         if operation.task == hafen_operation_name::OperationName::Start
