@@ -30,6 +30,11 @@ pub struct Arrival {
 /// By host and resource.
 pub type Arrivals = BTreeMap<HostId, BTreeMap<String, Arrival>>;
 
+/// Whether a migration resumes its VM without the cluster. Hafen's own agents leave an arriving VM paused.
+fn runs_at_once(order: &Execute) -> bool {
+    !handover::is_kept_by(order.provider.as_deref(), &order.agent)
+}
+
 impl HostRecord {
     /// Whether a migration to this host has ended, and the host has not been probed since.
     pub(super) fn has_ended_arrival(&self) -> bool {
@@ -37,13 +42,11 @@ impl HostRecord {
     }
 
     /// Returns a resource that may have migrated to this host while it was down, and would run there with no watchdog armed.
-    /// Hafen's own agents leave an arriving VM paused.
     pub(crate) fn unguarded_arrival(&self) -> Option<&str> {
-        let runs_at_once = |order: &&Execute| !handover::is_kept_by(order.provider.as_deref(), &order.agent);
         // A release without the ledger does not set `was_down`. But every release erases the status of a host that is down.
         let is_erased = self.status.results_through == 0 && self.status.resources.is_empty();
         let was_down = self.status.was_down || is_erased;
-        let order = self.status.arriving.values().find(runs_at_once).filter(|_| was_down)?;
+        let order = self.status.arriving.values().find(|order| runs_at_once(order)).filter(|_| was_down)?;
         Some(&order.resource)
     }
 }
@@ -113,6 +116,12 @@ impl Replica {
                 !source.status.broken_migrations.values().any(|broken| is_it(&broken.failure.order))
             }
         }
+    }
+
+    /// Whether a migration may still bring a running VM to a host. While its source is lost, a probe can clear the host's claim.
+    pub(crate) fn may_get_running_vm(&self, host: HostId) -> bool {
+        let mut open = self.hosts.get(&host).into_iter().flat_map(|one| one.status.open_migrations.values());
+        open.any(|order| runs_at_once(order) && self.may_be_running(order))
     }
 
     /// Records that a host runs nothing. It keeps the migrations to it that may still be running: they need its hypervisor, and not its daemon.

@@ -243,13 +243,35 @@ fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
     }
 }
 
-/// Nothing arms the watchdog of a host that has booted without Hafen. Only Hafen's own agent leaves an arriving VM paused.
-#[test]
-fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running_vm() {
+/// Returns a configuration that fences by watchdogs, and the same with Hafen's own agent.
+fn with_watchdogs() -> (String, String) {
     let option = r#"<nvpair id="w" name="stonith-watchdog-timeout" value="10s"/></cluster_property_set>"#;
     let watchdogs = VMS.replace("</cluster_property_set>", option).replace("host1 host2 host3", "none");
     let own_agent =
         watchdogs.replacen(r#"provider="test" type="vm""#, r#"provider="hafen" type="libvirt""#, 1);
+    (watchdogs, own_agent)
+}
+
+/// The migration may use another network than the cluster, and end after the target's probe.
+#[test]
+fn a_target_that_leaves_while_it_is_cut_off_keeps_its_watchdog_if_a_running_vm_may_arrive() {
+    let (watchdogs, own_agent) = with_watchdogs();
+    for (cib, is_spared) in [(watchdogs, false), (own_agent, true)] {
+        let mut world = slow_migration(&cib);
+        world.fencing_fails = true;
+        world.sequencer(Input::Partition(vec![part(&[3]), part(&[1, 2, 4, 5])]));
+        world.until("it is alone", |world| matches!(state(world, 3, 1), HostState::Unclean { .. }));
+        world.ask(3, Request::Shutdown);
+        world.until("its daemon ends", |world| world.exits.iter().any(|(host, _)| *host == 3));
+        let (is_fed, is_disarmed) = (world.watchdogs[&3].0, world.disarmed.contains(&3));
+        assert_eq!((is_fed, is_disarmed), (is_spared, is_spared), "{}", world.story());
+    }
+}
+
+/// Nothing arms the watchdog of a host that has booted without Hafen. Only Hafen's own agent leaves an arriving VM paused.
+#[test]
+fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running_vm() {
+    let (watchdogs, own_agent) = with_watchdogs();
     let (neither, lost_source, upgrade) = ((false, false), (true, false), (false, true));
     for (cib, (source_is_lost, is_upgrade)) in
         [(&watchdogs, neither), (&watchdogs, lost_source), (&watchdogs, upgrade), (&own_agent, lost_source)]

@@ -45,10 +45,10 @@ impl Node {
     pub fn may_disarm_watchdog(&self) -> bool {
         let record = self.replica.hosts.get(&self.me().host);
         let has_left = record.is_some_and(|record| record.status.attributes.contains_key(LEFT_RUNNING));
-        // Any majority that relies on this watchdog later has a host that has seen this one leave with its queued writes.
+        // Any majority that relies on this watchdog later has a host that has seen this one leave, and knows what may still write.
         let has_left_with_quorum =
             self.quorate() && record.is_some_and(|record| *record.state() == HostState::Down { proof: None });
-        self.runs_nothing_for_certain() && (has_left_with_quorum || !self.holds_queued_writes())
+        self.runs_nothing_for_certain() && (has_left_with_quorum || !self.may_write_unclaimed())
             || has_left && self.all_have_ledger() && self.is_marked_disarmed(&self.identity.uname)
     }
 

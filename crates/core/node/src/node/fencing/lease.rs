@@ -228,7 +228,7 @@ impl Node {
             members: with(&|host, state| is_current && *state == HostState::Member && !is_fenced(host)),
             off: with(&|_, state| matches!(state, HostState::Down { proof: Some(_) })),
             alone: self.lease.alone_since_ms,
-            runs_nothing: self.runs_nothing() && !self.holds_queued_writes(),
+            runs_nothing: self.runs_nothing() && !self.may_write_unclaimed(),
             without_quorum: self.quorum.quorate() == Some(false) || self.membership.phase == Phase::Detached,
             version: [
                 version.admin_epoch,
@@ -356,8 +356,8 @@ impl Node {
         let record = self.replica.hosts.get(&self.me().host);
         let has_left = record.is_some_and(|record| record.status.attributes.contains_key(LEFT_RUNNING));
         if self.runs_nothing_for_certain() {
-            // The others may not know of queued writes, and would take a released lease for proof that none can land.
-            Some(if self.holds_queued_writes() { Leave::Exempt } else { Leave::Released })
+            // The others would take a released lease for proof that no write of this host can land.
+            Some(if self.may_write_unclaimed() { Leave::Exempt } else { Leave::Released })
         } else {
             has_left.then_some(Leave::Exempt)
         }

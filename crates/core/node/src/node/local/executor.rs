@@ -140,6 +140,11 @@ impl Node {
         self.local.knows_its_host() && self.runs_nothing()
     }
 
+    /// Whether this host could write to a VM's disks although it has no claim. Its watchdog and its lease must not spare it then.
+    pub(crate) fn may_write_unclaimed(&self) -> bool {
+        self.holds_queued_writes() || self.replica.may_get_running_vm(self.me().host)
+    }
+
     /// Reports whether the watchdog may be fed: with quorum, if nothing runs here, or if `no-quorum-policy` allows going on. It
     /// is never fed again once this host is being fenced by it. If the others rely on watchdogs, the policy does not count,
     /// because they treat a lost host's resources as stopped after `stonith-watchdog-timeout`.
@@ -151,14 +156,14 @@ impl Node {
         let properties = self.replica.properties();
         let timeout_ms = properties.watchdog_device_timeout_ms;
         let is_joining = !self.local.has_reported_watchdog() && self.membership.view.is_none();
-        let holds_writes = self.holds_queued_writes();
-        let is_empty = self.runs_nothing_for_certain() && !holds_writes;
+        let may_write = self.may_write_unclaimed();
+        let is_empty = self.runs_nothing_for_certain() && !may_write;
         if is_joining && timeout_ms > 0 && !self.local.is_self_fencing() && !is_empty {
             return;
         }
         let policy = properties.no_quorum_policy.as_deref();
         let permits = timeout_ms == 0 && matches!(policy, Some("ignore" | "freeze"));
-        let may_feed = self.quorate() || permits || self.runs_nothing() && !holds_writes;
+        let may_feed = self.quorate() || permits || self.runs_nothing() && !may_write;
         let limit_ms = watchdog_limit_ms(properties, self.daemon_restart_timeout_ms());
         let restart_ms = watchdog_restart_ms(properties, self.settings.daemon_restart_timeout_ms);
         let drained_ms = self.drained_feeding_ms();
