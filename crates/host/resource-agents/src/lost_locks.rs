@@ -73,8 +73,9 @@ pub(crate) fn main(pid: &str) -> i32 {
         locked_descriptors(pid).into_iter().find_map(|number| {
             let link = format!("/proc/{pid}/fd/{number}");
             let theirs = File::from(process.descriptor(number).ok()?);
-            let anew = || SharedDisk::open_read_only(link.as_ref())?.read(0, DISK_BLOCK_BYTES);
-            is_lost(|| read_first_block(&theirs), || anew().map(drop)).then(|| fs::read_link(&link).ok())?
+            let reopened = || SharedDisk::open_read_only(link.as_ref())?.read(0, DISK_BLOCK_BYTES);
+            is_lost(|| read_first_block(&theirs), || reopened().map(drop))
+                .then(|| fs::read_link(&link).ok())?
         })
     };
     if let Some(file) = pid.parse().ok().and_then(find) {
