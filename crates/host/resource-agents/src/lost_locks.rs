@@ -109,13 +109,13 @@ fn nfs4_mounts(mountinfo: &str) -> Vec<&str> {
 }
 
 /// Whether a descriptor holds a lock on one of these mounts, and bypasses the cache. Closing a copy of any other would write the
-/// cache out, and the cache could answer the read.
+/// cache out, and the cache could answer the read. A file that is only read, such as a CD, is no reason for a restart.
 fn is_locked_directly(fdinfo: &str, mounts: &[&str]) -> bool {
     let field = |name: &str| fdinfo.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
     let flags = field("flags:").and_then(|octal| u32::from_str_radix(octal, 8).ok());
     field("lock:").is_some()
         && field("mnt_id:").is_some_and(|mount| mounts.contains(&mount))
-        && flags.is_some_and(|flags| OFlags::from_bits_retain(flags).contains(OFlags::DIRECT))
+        && flags.is_some_and(|flags| OFlags::from_bits_retain(flags).contains(OFlags::DIRECT | OFlags::RDWR))
 }
 
 #[cfg(test)]
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn only_locked_descriptors_with_direct_io_on_nfs_4_are_read() {
+    fn only_locked_and_writable_descriptors_with_direct_io_on_nfs_4_are_read() {
         let mounts = nfs4_mounts(
             "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n3 1 0:41 / /a rw shared:1 - nfs4 nas:/a rw\n4 1 0:42 / /b rw - nfs nas:/b rw",
         );
@@ -152,6 +152,8 @@ mod tests {
         let (direct, lock) =
             (OFlags::RDWR | OFlags::DIRECT, "lock:\t1: OFDLCK ADVISORY  READ -1 00:29:12 100 101\n");
         assert_eq!([1, 3, 4].map(|mount| is_read(direct, mount, lock)), [false, true, false]);
-        assert!(!is_read(OFlags::RDWR, 3, lock) && !is_read(direct, 3, ""));
+        assert!(
+            !is_read(OFlags::RDWR, 3, lock) && !is_read(OFlags::DIRECT, 3, lock) && !is_read(direct, 3, "")
+        );
     }
 }
