@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use hafen_cib::{Cib, Element};
 
 use crate::date::Seconds;
-use crate::host_corrections::{self, AVOID, BAN, EXCUSE};
+use crate::host_corrections::{self, AVOID, BAN, EXCUSE, STAY};
 use crate::model::Variant;
 use crate::run::{self, Options};
 
@@ -116,6 +116,11 @@ impl CorrectionEffect {
             | CorrectionEffect::Excuse => {}
         }
     }
+}
+
+/// Changes the scheduler's input, so that a resource, or its instance on `host`, keeps running there.
+pub fn leave_in_place(cib: &mut Cib, resource: &str, host: &str) {
+    host_corrections::add(cib, STAY, resource, host);
 }
 
 /// Sets a meta attribute that overrides the configured one.

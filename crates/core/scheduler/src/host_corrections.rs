@@ -17,6 +17,7 @@ const SECTION: &str = "hafen_host_corrections";
 pub(crate) const BAN: &str = "ban";
 pub(crate) const AVOID: &str = "avoid";
 pub(crate) const EXCUSE: &str = "excuse";
+pub(crate) const STAY: &str = "stay";
 
 /// Score for the hosts that a resource does not avoid, on top of its stickiness. It outweighs ordinary preferences, but not
 /// mandatory constraints.
@@ -37,8 +38,23 @@ impl<'a> Cluster<'a> {
         all.filter_map(|one| one.attribute("rsc").zip(one.attribute("node")))
     }
 
-    /// Applies the bans, and raises the scores of the allowed hosts that a resource does not avoid.
+    /// Makes the resources unmanaged that are to stay on their hosts. Instances on other hosts remain managed.
+    fn apply_stays(&mut self) {
+        let stays: BTreeSet<(&str, &str)> = self.host_corrections(STAY).collect();
+        if stays.is_empty() {
+            return;
+        }
+        for resource in self.resource_ids() {
+            let [node] = self.rsc(resource).running_on[..] else { continue };
+            if stays.contains(&(self.shared_name(resource).as_str(), self.node(node).uname.as_str())) {
+                self.stop_managing(resource);
+            }
+        }
+    }
+
+    /// Applies the bans and stays, and raises the scores of the allowed hosts that a resource does not avoid.
     pub(crate) fn apply_host_corrections(&mut self) {
+        self.apply_stays();
         for (name, host) in self.host_corrections(BAN) {
             if let (Some(resource), Some(node)) = (self.find_configured(name), self.node_by_name(host)) {
                 self.ban(resource, node, Cause::StorageUnreadable);

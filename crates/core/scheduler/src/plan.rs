@@ -3,7 +3,7 @@
 mod attributes;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -32,6 +32,8 @@ pub struct Plan {
     pub stops_all: bool,
     /// For each managed remote node that is connected: the resources that have yet to be probed there, by this plan or a later one.
     pub unprobed: BTreeMap<String, Vec<String>>,
+    /// The resources that could migrate, but whose move an ordering has turned into a stop and a start.
+    pub lost_migrations: BTreeSet<String>,
     /// The IDs of the nodes that the pseudo-action `maintenance_nodes` notifies, and whether each is in maintenance.
     pub maintenance: Vec<(String, bool)>,
     /// The attributes of the graph's root element.

@@ -11,6 +11,7 @@ mod live_drains;
 mod overdue;
 mod plan;
 pub(super) mod planner;
+mod postponed_moves;
 mod refresh;
 mod remotes;
 pub(super) mod retries;

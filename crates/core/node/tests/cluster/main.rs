@@ -25,6 +25,7 @@ mod operators;
 mod out_of_sight;
 mod ownership;
 mod parts;
+mod postponed_moves;
 mod progress;
 mod recovery;
 mod refresh;

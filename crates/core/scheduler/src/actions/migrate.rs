@@ -1,5 +1,7 @@
 //! Live migration instead of a stop and a start.
 
+use std::collections::BTreeSet;
+
 use crate::model::{Cluster, NodeIndex, ResourceId, Task};
 use crate::order::relation::{FIRST_ELSE_THEN, ORDERED, UNMIGRATABLE_THEN_BLOCKS};
 
@@ -21,6 +23,12 @@ impl<'a> Cluster<'a> {
                 .placing
                 .assigned_to
                 .is_some_and(|target| self.is_obstructed(&self.migration_obstacles(resource), target))
+    }
+
+    /// Returns the resources whose migration was created, and has become unrunnable.
+    pub(crate) fn lost_migrations(&self) -> BTreeSet<String> {
+        let lost = self.actions.iter().filter(|action| action.task == Task::MigrateTo && !action.runnable);
+        lost.filter_map(|action| Some(self.shared_name(action.resource?))).collect()
     }
 
     /// Creates the actions of a migration. They become required if the underlying stop and start are, and unrunnable if those are

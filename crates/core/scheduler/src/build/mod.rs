@@ -52,6 +52,7 @@ impl<'a> Cluster<'a> {
             stops_all: !self.properties.have_quorum
                 && matches!(self.properties.no_quorum, NoQuorumPolicy::Stop | NoQuorumPolicy::Demote),
             unprobed: self.unprobed_by_node(),
+            lost_migrations: self.lost_migrations(),
             maintenance: self.maintenance_changes(),
             parameters: self.graph_parameters(),
             warnings: self.warnings.clone(),

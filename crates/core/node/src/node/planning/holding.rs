@@ -30,7 +30,7 @@ fn brings_up(task: &OperationName) -> bool {
     )
 }
 
-fn takes_down(task: &OperationName) -> bool {
+pub(super) fn takes_down(task: &OperationName) -> bool {
     matches!(task, OperationName::Stop | OperationName::Demote | OperationName::MigrateTo)
 }
 
@@ -55,7 +55,7 @@ fn nodes_of(action: &Action) -> impl Iterator<Item = &str> {
     own.chain(target.map(|(_, target)| target))
 }
 
-fn node_of(action: &Action) -> Option<&str> {
+pub(super) fn node_of(action: &Action) -> Option<&str> {
     action.node.as_ref().map(|node| node.uname.as_str())
 }
 
@@ -68,7 +68,7 @@ pub(super) enum Interruption {
 }
 
 /// Returns the interruption by a plan's counterpart of an action. The action may be from another plan.
-fn interruption(plan: &Plan, action: &Action) -> Interruption {
+pub(super) fn interruption(plan: &Plan, action: &Action) -> Interruption {
     let resource = subject(action).map(|(id, _)| id);
     let own: Vec<&Action> =
         plan.actions.iter().filter(|one| subject(one).map(|(id, _)| id) == resource).collect();
@@ -84,7 +84,7 @@ fn interruption(plan: &Plan, action: &Action) -> Interruption {
 }
 
 /// Removes actions from a plan, and empties it if only pseudo-actions are left.
-fn remove(plan: &mut Plan, held: &BTreeSet<u32>) {
+pub(super) fn remove(plan: &mut Plan, held: &BTreeSet<u32>) {
     plan.actions.retain(|action| !held.contains(&action.id));
     if plan.actions.iter().all(|action| matches!(action.kind, ActionKind::Pseudo { .. })) {
         plan.actions.clear();

@@ -127,6 +127,7 @@ impl Node {
             node.hide_history_of_lost_hosts(&mut cib);
             node.stop_if_suicide_fails(&mut cib);
             let plan = node.run_scheduler(&mut cib, node.now.epoch_seconds());
+            let plan = node.postpone_moves(&mut cib, plan);
             (cib, absences, plan)
         });
         self.ask_remotes_first(&mut plan);
