@@ -16,9 +16,12 @@ pub(crate) const LOCK_UNITS: [(&str, &[&str]); 4] = [
     ("o2cb", &["o2cb"]),
 ];
 
+fn has_dlm(cib: &Cib) -> bool {
+    cib.primitives().any(|one| ["dlm", "controld"].contains(&one.agent_type()))
+}
+
 /// Asks these hosts about their DLM, if the cluster has one.
 pub(crate) fn collect(host: &Host, nodes: &[NodeEntry], input: &mut CheckInput) {
-    let has_dlm = |cib: &Cib| cib.primitives().any(|one| ["dlm", "controld"].contains(&one.agent_type()));
     if !input.cib.as_ref().is_some_and(has_dlm) {
         return;
     }
@@ -45,7 +48,18 @@ fn judge_units(input: &CheckInput, lines: &mut CheckResults) {
     };
     let controlled: Vec<&str> =
         LOCK_UNITS.into_iter().filter(|(_, types)| has_agent(types)).map(|(unit, _)| unit).collect();
+    let uses_dlm = has_dlm(cib);
     for facts in input.known() {
+        if !uses_dlm && facts.check.enabled_lock_units.iter().any(|unit| unit == "dlm") {
+            lines.advice(
+                Topic::Cluster,
+                format!(
+                    "systemd starts dlm when {} boots, and it then keeps trying to fence absent hosts. The cluster does not use it",
+                    facts.name
+                ),
+                format!("Run `systemctl mask dlm` on {}", facts.name),
+            );
+        }
         let enabled = facts.check.enabled_lock_units.iter().map(String::as_str);
         let units: Vec<&str> = enabled.filter(|unit| controlled.contains(unit)).collect();
         if !units.is_empty() {
@@ -141,6 +155,14 @@ mod tests {
         };
         assert_eq!(of("ocf", "dlm"), [Level::Warning]);
         assert!(of("ocf", "lvmlockd").is_empty() && of("systemd", "dlm").is_empty());
+    }
+
+    #[test]
+    fn an_enabled_dlm_that_the_cluster_does_not_use_is_reported() {
+        let cib = Cib::parse("<cib><configuration><resources/></configuration></cib>").expect("a CIB");
+        let mut input = CheckInput { cib: Some(cib), ..CheckInput::default() };
+        input.facts.check.enabled_lock_units = vec!["dlm".to_owned(), "lvmlockd".to_owned()];
+        assert_eq!(levels(input), [Level::Advice]);
     }
 
     #[test]
