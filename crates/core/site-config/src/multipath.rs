@@ -40,6 +40,7 @@ fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
         .devices
         .values()
         .map(|pairs| block("device", pairs.iter().map(|(key, value)| (&**key, &**value)).collect()));
+    // `unit-hook` reads the aliases from this file at shutdown.
     let maps = wwids.iter().map(|(name, wwid)| {
         block("multipath", vec![("wwid", wwid), ("alias", name), ("no_path_retry", "queue")])
     });
