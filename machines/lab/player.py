@@ -17,6 +17,8 @@ from .samples import Recorded
 from .scenario import TOKEN, TOKEN_PATTERN, Step
 
 STEP_LIMIT_S = float(os.environ.get("HAFEN_STEP_SECONDS", "1800"))
+# How many failed commands a scenario passes over before it stops. It fails in any case.
+MORE_FAILURES = int(os.environ.get("HAFEN_MORE_FAILURES", "0"))
 DIAGNOSIS = "hafen --timeout 5 status; hafen --timeout 5 events -n 50; journalctl -n 80 -o short-monotonic"
 SAN_IS_BACK = (
     "! grep -sv LOGGED_IN /sys/class/iscsi_session/*/state | grep . "
@@ -55,16 +57,25 @@ class Player:
         self.recorded: list[Recorded] = []
         self.expected_fencings: list[str] = []
 
+    def note(self, text: str) -> None:
+        if not self.quiet:
+            say(text)
+        print(text, file=self.log, flush=True)
+
     def play(self, file: Path) -> None:
+        failures: list[str] = []
         for step in scenario.read(file):
-            line = f"{time.monotonic() - self.began:6.1f} s  {step.text}"
-            if not self.quiet:
-                say(line)
-            print(line, file=self.log, flush=True)
+            self.note(f"{time.monotonic() - self.began:6.1f} s  {step.text}")
             try:
                 self.carry_out(step)
             except LabError as error:
-                raise LabError(f"{file}:{step.line}: {step.text}\n{error}") from error
+                failures.append(f"{file}:{step.line}: {step.text}\n{error}")
+                command = scenario.COMMAND.fullmatch(step.text)
+                if not command or command["until"] or len(failures) > MORE_FAILURES:
+                    break
+                self.note(f"going on after {failures[-1]}")
+        if failures:
+            raise LabError("\n".join(failures))
         if twice := [guest for guest in PLACES if heartbeats(guest).ran_twice]:
             raise LabError(f"{twice[0]} RAN TWICE: two of its boots wrote to its disk in turn")
         if unexpected := self.new_fencings():

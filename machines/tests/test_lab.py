@@ -170,6 +170,14 @@ class Samples(unittest.TestCase):
         playing.carry_out(*scenario.parse("until host1# a\n= done"))
         self.assertEqual(playing.recorded, [("host1# a", "done")])
 
+    def test_a_run_that_goes_on_after_failed_commands_reports_all_of_them(self):
+        playing = player.Player(Build("13", Path("hafen")), io.StringIO(), stays=False, quiet=True)
+        self.enterContext(mock.patch.object(player, "MORE_FAILURES", 1))
+        self.enterContext(mock.patch.object(player.control, "execute", side_effect=[(1, ""), (0, ""), (2, "")]))
+        self.enterContext(mock.patch.object(scenario, "read", return_value=scenario.parse("host1# a\n" * 4)))
+        with self.assertRaisesRegex(LabError, r"(?s)^steps:1: .*status 1.*steps:3: .*status 2"):
+            playing.play(Path("steps"))
+
     def test_each_tutorial_has_the_order_of_its_scenario(self):
         for page in samples.TUTORIALS.glob("*.md"):
             steps = scenario.read(scenario.find(page.stem) / "steps")
