@@ -108,6 +108,30 @@ fn a_vm_stops_before_its_own_failed_pool_while_the_others_wait() {
     assert_eq!(on_host2.map(|(_, _, id)| id.as_str()).collect::<Vec<_>>(), ["db", "pool"]);
 }
 
+/// Adds a constraint, fails the pool of `db` and drains the host of `web`.
+fn drained_beside_failure(constraint: &str) -> World {
+    let mut world = running();
+    change(&mut world, vec![Edit::Create { section: "constraints".into(), xml: constraint.into() }]);
+    world.pass(1000);
+    world.monitor_finds(2, "pool_monitor_10000", 1);
+    change(&mut world, vec![standby(1, "on")]);
+    world.until("host1 is empty", |world| world.active(1).is_empty() && settled(world, 3));
+    world
+}
+
+#[test]
+fn a_vm_waits_while_one_that_it_avoids_restarts() {
+    let apart = r#"<rsc_colocation id="apart" rsc="web" with-rsc="db" score="-INFINITY"/>"#;
+    assert_migrated(&drained_beside_failure(apart), "web");
+}
+
+#[test]
+fn a_vm_stops_before_one_on_another_host_that_it_is_ordered_after() {
+    let world = drained_beside_failure(r#"<rsc_order id="after" first="db" then="web"/>"#);
+    let stops = world.ran.iter().filter(|(_, task, _)| task == "stop").map(|(_, _, id)| id.as_str());
+    assert_eq!(stops.take(2).collect::<Vec<_>>(), ["web", "db"]);
+}
+
 #[test]
 fn a_pool_that_never_recovers_delays_a_shutdown_only_until_the_drain_timeout() {
     let mut world = running();

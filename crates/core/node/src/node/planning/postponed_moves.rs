@@ -15,11 +15,14 @@ use super::holding::{interruption, node_of, remove, subject, takes_down};
 use crate::dependencies::Dependencies;
 use crate::node::Node;
 
-/// The resources that stay on one host, and the units that they depend on or belong to.
+/// The resources that stay on one host.
 #[derive(Default)]
 struct Staying<'a> {
     resources: BTreeSet<&'a str>,
+    /// The units that they depend on or belong to.
     needed: BTreeSet<&'a str>,
+    /// The units that are ordered before one of those and run only once. They are needed wherever they run.
+    needed_anywhere: BTreeSet<&'a str>,
 }
 
 impl Staying<'_> {
@@ -27,8 +30,8 @@ impl Staying<'_> {
     fn is_undermined_by(&self, action: &Action, host: &str, dependencies: &Dependencies<'_>) -> bool {
         takes_down(action.task())
             && subject(action).map(|(id, _)| dependencies.unit(id)).is_some_and(|unit| {
-                self.needed.contains(unit)
-                    && (!dependencies.has_instances(unit) || node_of(action) == Some(host))
+                self.needed_anywhere.contains(unit)
+                    || self.needed.contains(unit) && node_of(action) == Some(host)
             })
     }
 }
@@ -111,6 +114,10 @@ impl Node {
             if own.needed.insert(unit) {
                 own.needed.extend(dependencies.primaries(unit));
             }
+        }
+        for own in staying.values_mut() {
+            let earlier = own.needed.iter().flat_map(|unit| dependencies.ordered_before(unit));
+            own.needed_anywhere = earlier.filter(|unit| !dependencies.has_instances(unit)).collect();
         }
         for &(id, host) in &stops {
             if let Some(own) = staying.get_mut(host).filter(|own| own.needed.contains(dependencies.unit(id)))
