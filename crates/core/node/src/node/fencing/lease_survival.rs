@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 
 use hafen_api::LEFT_RUNNING;
-use hafen_api::lease::LeaseState;
+use hafen_api::lease::{DiskState, LeaseState};
 use hafen_cib::views::LeaseActivation;
 use hafen_protocol::HostId;
 
@@ -98,9 +98,14 @@ impl Node {
     /// Returns the next stage of a lease that counts, if it must change. `Degraded` is needed without a power switch too,
     /// because an operator may let the host without the disk proceed alone.
     pub(super) fn stage_after(&self, stage: LeaseActivation) -> Option<LeaseActivation> {
-        let lacks_disk =
-            |record: &HostRecord| *record.state() == HostState::Member && self.lives_on_answers(record);
-        let is_degraded = self.replica.configured.len() == 2 && self.replica.hosts.values().any(lacks_disk);
+        // A host that has booted does not know yet whether it has the disk, so it leaves the stage as it is.
+        let lacks_disk = |record: &HostRecord| match self.lease_of(record) {
+            Some(lease) if lease.disk != DiskState::Working => lease.state != LeaseState::Alone,
+            Some(lease) if lease.state != LeaseState::Acquiring => false,
+            _ => matches!(stage, LeaseActivation::Degraded(_)),
+        };
+        let mut members = self.replica.hosts.values().filter(|record| *record.state() == HostState::Member);
+        let is_degraded = self.replica.configured.len() == 2 && members.any(lacks_disk);
         match (stage, is_degraded) {
             (LeaseActivation::Active(number) | LeaseActivation::Recovering(number), true) => {
                 Some(LeaseActivation::Degraded(number))

@@ -108,6 +108,24 @@ fn without_a_fence_device_a_host_that_boots_does_not_watch_a_peer_that_lacked_th
 }
 
 #[test]
+fn the_lease_stays_degraded_until_a_host_that_has_booted_shows_the_disk() {
+    let is_degraded = |world: &World| matches!(activation(world, 1), Some(LeaseActivation::Degraded(_)));
+    let mut world = active();
+    report_disk(&mut world, 2, DiskState::Failed);
+    for (state, disk) in [(LeaseState::Acquiring, DiskState::Working), (LeaseState::NoDisk, DiskState::Failed)] {
+        report(&mut world, 2, state, |report| report.own.disk = disk);
+        assert!(is_degraded(&world), "{state:?}: {}", world.story());
+    }
+    report_disk(&mut world, 2, DiskState::Working);
+    assert!(!is_degraded(&world), "{}", world.story());
+
+    report(&mut world, 2, LeaseState::Acquiring, |_| ());
+    assert!(!is_degraded(&world), "an ordinary boot changes nothing");
+    report(&mut world, 2, LeaseState::NoDisk, |report| report.own.disk = DiskState::Failed);
+    assert!(is_degraded(&world), "{}", world.story());
+}
+
+#[test]
 fn a_host_leaves_only_when_the_other_needs_no_answers() {
     for stalls in [false, true] {
         let mut world = active();
