@@ -22,6 +22,8 @@ const ASK_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval for repeating the reload while some Corosync has missed the change.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
+/// The states of a host that is not a member.
+const AWAY: [NodeState; 3] = [NodeState::Offline, NodeState::Unclean, NodeState::Joining];
 
 /// Returns the cluster status from the local daemon, or `None` if the daemon does not answer.
 pub fn status(host: &Host) -> Option<StatusReport> {
@@ -174,8 +176,7 @@ pub fn until_member(host: &Host) -> Result<(), HostError> {
     let _waiting = Waiting::new("this host's daemon to be a member of a cluster with quorum");
     let is_member = |status: StatusReport| {
         let own = status.hosts.iter().find(|one| one.name == host.name);
-        let away = [NodeState::Offline, NodeState::Unclean, NodeState::Joining];
-        status.quorate && own.is_some_and(|own| !away.contains(&own.state))
+        status.quorate && own.is_some_and(|own| !AWAY.contains(&own.state))
     };
     while !status(host).is_some_and(is_member) {
         if Instant::now() >= end {
@@ -185,6 +186,36 @@ pub fn until_member(host: &Host) -> Result<(), HostError> {
                     TIMEOUT.as_secs()
                 ),
                 "Check 'hafen status' and 'hafen quorum', then run the same command again",
+            ));
+        }
+        thread::sleep(POLL_INTERVAL);
+    }
+    Ok(())
+}
+
+/// Waits until all hosts have been members for the detection time, so that a split which has begun is over.
+///
+/// # Errors
+///
+/// That takes more than 30 s beyond twice the detection time.
+pub(crate) fn until_ring_is_stable(host: &Host, conf: &CorosyncConf) -> Result<(), HostError> {
+    let detection = Duration::from_millis(crate::timing::detection_ms_of(conf));
+    let end = Instant::now() + 2 * detection + TIMEOUT;
+    let _waiting = Waiting::new("all hosts to stay members");
+    let is_whole = |status: StatusReport| {
+        let is_member =
+            |name: &str| status.hosts.iter().any(|one| one.name == name && !AWAY.contains(&one.state));
+        status.quorate && conf.nodes().iter().all(|node| is_member(&node.name))
+    };
+    let mut whole_since = Instant::now();
+    while whole_since.elapsed() < detection {
+        if !status(host).is_some_and(is_whole) {
+            whole_since = Instant::now();
+        }
+        if Instant::now() >= end {
+            return Err(HostError::unreachable(
+                "not all hosts are members after the change",
+                "Check 'hafen status', and run the same command again when they are",
             ));
         }
         thread::sleep(POLL_INTERVAL);

@@ -214,10 +214,10 @@ pub fn renew_key(host: &Host) -> Result<KeyOutcome, HostError> {
             "Upgrade it",
         ));
     }
-    if !running::configuration(host).is_some_and(|cib| tolerates_split(&cib)) {
+    let Some(cib) = running::configuration(host).filter(tolerates_split) else {
         // The rest of an interrupted run changes no key in the ring.
         return install(host).map(|()| KeyOutcome::NeedsDisarming);
-    }
+    };
     let key = disk::random::<KEY_BYTES>()?;
     everywhere(host, KeyStep::Stage(FileContent::new(&key, 0o400)))?;
     change::change(host, &BTreeSet::new(), |now| {
@@ -228,6 +228,10 @@ pub fn renew_key(host: &Host) -> Result<KeyOutcome, HostError> {
         now.top("totem").set("keyfile", staged_path(&key));
         Ok(())
     })?;
+    // Fencing is armed next, which needs all hosts.
+    if cib.property_boolean("maintenance-mode") {
+        running::until_ring_is_stable(host, &conf)?;
+    }
     install(host)?;
     everywhere(host, KeyStep::Finish).map(|()| KeyOutcome::Renewed)
 }

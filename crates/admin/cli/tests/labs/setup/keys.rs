@@ -85,11 +85,7 @@ fn corosyncs_key_changes_only_while_fencing_is_disarmed() {
     assert!(refused.contains("the DLM runs on host2") && keys(&lab, "host1")[0] == old[0], "{refused}");
     does(&lab, "host2", "kill $(cat /run/dlm.pid)");
 
-    does(&lab, "host1", "hafen pki renew");
-    // The ring may split while the key changes, and the fencing is armed only with all hosts.
-    until("the fencing is armed", || {
-        output_of(&lab, "host1", "hafen fence arm && echo accepted").contains("accepted")
-    });
+    does(&lab, "host1", "hafen pki renew && hafen fence arm");
     let new = keys(&lab, "host1");
     assert!(new[0] != old[0] && new == keys(&lab, "host2"), "{new:?}");
     settled(&lab, 2);
