@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use hafen_fix::{Fix, Hint};
+use hafen_membership::timing;
 use hafen_peer::request::facts::HostFacts;
 use hafen_system::Host;
 use hafen_system::corosync_conf::{CorosyncConf, TotemTransport};
@@ -20,7 +21,19 @@ pub(crate) fn judge(situation: &CheckInput, lines: &mut CheckResults) {
     udp(situation, conf, lines);
     mtus(situation, conf, lines);
     shared(situation, conf, lines);
+    flapping(conf, lines);
     storage(situation, lines);
+}
+
+fn flapping(conf: &CorosyncConf, lines: &mut CheckResults) {
+    if timing::missing_for_flapping_ms(conf) > 0 {
+        let wanted_ms = timing::detection_ms_of(conf).max(timing::default_detection_ms(conf));
+        lines.warning(
+            Topic::SinglePoint,
+            "a link that flaps can split the cluster before another link takes over",
+            format!("Run `hafen quorum tune --detection {wanted_ms} --apply`"),
+        );
+    }
 }
 
 /// Checks how many networks are available for links, on a host that is not in a cluster yet.

@@ -103,7 +103,13 @@ fn a_healthy_cluster_has_a_line_for_every_topic_and_no_worse_than_advice() {
 #[test]
 fn every_problem_is_reported_with_a_hint() {
     type Break = fn(&mut CheckInput);
-    let cases: [(Break, Topic, Level, &str); 35] = [
+    let cases: [(Break, Topic, Level, &str); 36] = [
+        (
+            |s| s.conf.as_mut().expect("a configuration").top("totem").set("token", "1000"),
+            Topic::SinglePoint,
+            Level::Warning,
+            "a link that flaps",
+        ),
         (|s| second(s).check.has_real_time_on_one_cpu = true, Topic::Hosts, Level::Warning, "one CPU"),
         (
             |s| second(s).check.names.get_mut("host3").expect("known").clear(),

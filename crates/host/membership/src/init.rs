@@ -18,7 +18,7 @@ use crate::fencing::{DELAY_SECONDS_DEFAULT, Device, escape};
 use crate::pending::{Pending, SetupCommand, put_store_aside};
 use crate::running::{self, WaitScope};
 use crate::state::{in_foreign_cluster, interrupted, nothing_runs};
-use crate::timing::{self, DETECTION_MS_DEFAULT};
+use crate::timing;
 use crate::{Membership, change, renewal, start};
 
 mod defaults;
@@ -359,7 +359,8 @@ fn configuration(
     let addresses: BTreeMap<u8, String> =
         (0..).zip(links.iter().map(|link| link.address.to_string())).collect();
     conf.add_node(&NodeEntry { id: FIRST_ID, name: host.name.clone(), addresses });
-    let timing = timing::propose(options.detection_ms.unwrap_or(DETECTION_MS_DEFAULT), 1, &[])?;
+    let detection_ms = options.detection_ms.unwrap_or_else(|| timing::default_detection_ms(&conf));
+    let timing = timing::propose(detection_ms, 1, &[])?.for_links_of(&conf);
     timing::apply(&timing, &mut conf);
     notes.push(format!("a lost host is noticed within {} ms", timing.detection_ms));
     match corosync_conf::check(&conf).into_iter().find(|finding| finding.is_error) {

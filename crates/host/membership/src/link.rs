@@ -225,6 +225,7 @@ pub fn add(
     }
     change::change(host, &BTreeSet::new(), |conf| {
         conf.add_link(link, None, &addresses);
+        crate::timing::allow_for_flapping(conf);
         Ok(())
     })?;
     Ok(AddedLink { link, addresses })

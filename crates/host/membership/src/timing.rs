@@ -19,8 +19,8 @@ use hafen_system::HostError;
 use hafen_system::corosync_conf::{CorosyncConf, TotemTransport};
 use serde::{Deserialize, Serialize};
 
-/// Default time to detect a lost host (2.5 s).
-pub const DETECTION_MS_DEFAULT: u64 = 2_500;
+/// Default time to detect a lost host with one link (2.5 s).
+const DETECTION_MS_DEFAULT: u64 = 2_500;
 /// Limit of the detection time (one minute).
 pub const DETECTION_MS_MAXIMUM: u64 = 60_000;
 /// Time to form the new ring and synchronise Corosync's services, in milliseconds.
@@ -38,9 +38,12 @@ const RETRANSMIT_MS_MINIMUM: f64 = 30.0;
 /// The pings on the link through the lease disk. Each is a write, a busy disk delays them, and no other link waits to take over.
 const DISK_PING_INTERVAL_MS: u64 = 250;
 const DISK_PING_TIMEOUT_MS: u64 = 2_000;
-/// The least sum of the token and consensus timeouts with a fallback link. In the first seconds after a link has come up, knet
-/// takes up to 2.2 s to notice its loss, in spite of a ping timeout of 500 ms. The ring would split before it changed links.
-const LINK_SWITCH_MS: u64 = 4_000;
+/// The least ping timeout that is chosen for the sake of a flapping link. knet looks at its timers only every 200 ms.
+const PING_TIMEOUT_MS_MINIMUM: u64 = 500;
+/// After a link's loss, knet multiplies its ping timeout by the seconds that are left of this period.
+const BACKOFF_MS: u64 = 10_000;
+/// The time that the ring gets to form again on another link.
+const RECOVERY_MS: u64 = 600;
 
 /// Corosync's timings.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
@@ -68,11 +71,13 @@ impl Timing {
         self.token_ms as f64 / self.needed_ms.max(1) as f64
     }
 
-    /// Returns these timings with the longer consensus timeout that the fallback links of `conf` need, if any.
+    /// Returns these timings with a ping timeout that lets the links of `conf` take over from one that flaps, if there is one.
     #[must_use]
     pub fn for_links_of(self, conf: &CorosyncConf) -> Self {
-        let more_ms = switch_time_missing_ms(conf, self.token_ms + self.consensus_ms);
-        Self { consensus_ms: self.consensus_ms + more_ms, detection_ms: self.detection_ms + more_ms, ..self }
+        let split_ms = self.token_ms + self.consensus_ms;
+        let mut shorter = (PING_TIMEOUT_MS_MINIMUM..=self.ping_timeout_ms).rev();
+        let fitting = shorter.find(|ms| has_several_links(conf) && link_switch_ms(*ms) <= split_ms);
+        Self { ping_timeout_ms: fitting.unwrap_or(self.ping_timeout_ms), ..self }
     }
 }
 
@@ -163,16 +168,43 @@ pub fn apply(timing: &Timing, conf: &mut CorosyncConf) {
     apply_to_disk_link(conf);
 }
 
-fn switch_time_missing_ms(conf: &CorosyncConf, split_ms: u64) -> u64 {
-    if conf.fallback_links().is_empty() { 0 } else { LINK_SWITCH_MS.saturating_sub(split_ms) }
+fn has_several_links(conf: &CorosyncConf) -> bool {
+    conf.transport() == Ok(TotemTransport::Knet) && conf.links().len() > 1
 }
 
-/// Lengthens the consensus timeout if the ring could split before a fallback link takes over.
-pub(crate) fn allow_for_fallback_links(conf: &mut CorosyncConf) {
+/// Returns how long the ring may be without a link if its link fails again just after it has come up.
+fn link_switch_ms(ping_timeout_ms: u64) -> u64 {
+    let notice_ms = BACKOFF_MS - BACKOFF_MS * 1_000 / ping_timeout_ms.saturating_add(1_000);
+    (notice_ms + RECOVERY_MS).next_multiple_of(100)
+}
+
+/// Returns the default detection time for the links of a configuration, in milliseconds.
+pub fn default_detection_ms(conf: &CorosyncConf) -> u64 {
+    if has_several_links(conf) {
+        link_switch_ms(PING_TIMEOUT_MS_MINIMUM) + OVERHEAD_MS
+    } else {
+        DETECTION_MS_DEFAULT
+    }
+}
+
+/// Returns by how much the ring may split too early for another link to take over from one that flaps, in milliseconds.
+pub fn missing_for_flapping_ms(conf: &CorosyncConf) -> u64 {
     let (token_ms, consensus_ms) = timeouts_ms_of(conf);
-    let more_ms = switch_time_missing_ms(conf, token_ms + consensus_ms);
+    let needed_ms = |link: u8| {
+        let ping_timeout_ms = conf.link_option(link, "knet_ping_timeout").and_then(|text| text.parse().ok());
+        link_switch_ms(ping_timeout_ms.unwrap_or(token_ms / 2))
+    };
+    let last = conf.disk_link().map(|disk| disk.link);
+    let links = conf.links().into_iter().filter(|link| has_several_links(conf) && Some(*link) != last);
+    links.map(needed_ms).max().unwrap_or(0).saturating_sub(token_ms.saturating_add(consensus_ms))
+}
+
+/// Lengthens the consensus timeout if the ring could split before another link takes over.
+pub(crate) fn allow_for_flapping(conf: &mut CorosyncConf) {
+    let more_ms = missing_for_flapping_ms(conf);
     if more_ms > 0 {
-        conf.top("totem").set("consensus", (consensus_ms + more_ms).to_string());
+        let consensus_ms = timeouts_ms_of(conf).1 + more_ms;
+        conf.top("totem").set("consensus", consensus_ms.to_string());
     }
 }
 
@@ -196,9 +228,10 @@ pub fn detection_ms_of(conf: &CorosyncConf) -> u64 {
     token_ms + consensus_ms + OVERHEAD_MS
 }
 
-/// Returns the token and consensus timeouts of a configuration.
-fn timeouts_ms_of(conf: &CorosyncConf) -> (u64, u64) {
-    let number = |key: &str| conf.value("totem", key).and_then(|text| text.parse::<u64>().ok());
+/// Returns the token and consensus timeouts of a configuration, in milliseconds.
+pub fn timeouts_ms_of(conf: &CorosyncConf) -> (u64, u64) {
+    let number =
+        |key: &str| conf.value("totem", key).and_then(|text| text.parse::<u32>().ok()).map(u64::from);
     let hosts = conf.nodes().len() as u64;
     let more = hosts.saturating_sub(2) * number("token_coefficient").unwrap_or(650);
     let token = number("token").unwrap_or(3_000) + more;
@@ -259,31 +292,50 @@ mod tests {
         assert!(timing.ping_timeout_ms + 2 * timing.ping_interval_ms < timing.token_ms);
     }
 
-    #[test]
-    fn a_fallback_link_gets_time_to_take_over() {
-        for (wanted_ms, expected_ms) in [(DETECTION_MS_DEFAULT, 4_300), (11_300, 11_300)] {
-            let text = "nodelist {\n node {\n name: a\n nodeid: 1\n ring0_addr: x\n }\n}\n";
-            let mut conf: CorosyncConf = text.parse().unwrap();
-            let timing = propose(wanted_ms, 2, &[]).unwrap();
-            assert_eq!(timing.for_links_of(&conf), timing);
-            apply(&timing, &mut conf);
-            let kind = hafen_system::corosync_conf::FallbackKind::Storage;
-            conf.add_link(6, Some(kind), &[("a".to_owned(), "y".to_owned())].into());
-            allow_for_fallback_links(&mut conf);
-            assert_eq!(detection_ms_of(&conf), expected_ms);
+    /// One host with the links 0 to `last`.
+    fn with_links(last: u8) -> CorosyncConf {
+        let links: Vec<String> = (0..=last).map(|link| format!(" ring{link}_addr: x{link}\n")).collect();
+        format!("nodelist {{\n node {{\n name: a\n nodeid: 1\n{} }}\n}}\n", links.concat()).parse().unwrap()
+    }
 
-            let (before, tuned) = (conf.clone(), timing.for_links_of(&conf));
-            apply(&tuned, &mut conf);
-            assert_eq!((tuned.detection_ms, conf), (expected_ms, before));
+    #[test]
+    fn a_flapping_link_is_noticed_no_later_than_expected() {
+        // The longest times that Corosync 3.1 took, by the ping timeout.
+        for (timeout_ms, seen_ms) in
+            [(500, 3_200), (1_000, 5_000), (1_295, 5_200), (1_750, 6_000), (2_659, 6_000)]
+        {
+            assert!(link_switch_ms(timeout_ms) >= seen_ms + RECOVERY_MS, "{timeout_ms}");
+        }
+    }
+
+    #[test]
+    fn several_links_outlast_a_flapping_one_from_their_default_on() {
+        assert_eq!([0, 1].map(|last| default_detection_ms(&with_links(last))), [2_500, 4_300]);
+        assert_eq!(missing_for_flapping_ms(&with_links(1)), 0, "Corosync's defaults");
+        for (last, wanted_ms) in
+            (0..=1).flat_map(|last| (1_500..15_000).step_by(50).map(move |ms| (last, ms)))
+        {
+            let mut conf = with_links(last);
+            apply(&propose(wanted_ms, 2, &[]).unwrap().for_links_of(&conf), &mut conf);
+            assert!(detection_ms_of(&conf) <= wanted_ms + 1);
+            assert_eq!(missing_for_flapping_ms(&conf) == 0, last == 0 || wanted_ms >= 4_300, "{wanted_ms}");
+        }
+    }
+
+    #[test]
+    fn a_second_link_gets_time_to_take_over() {
+        for (wanted_ms, expected_ms) in [(2_500, 4_300), (4_700, 5_900), (11_300, 11_300)] {
+            let mut conf = with_links(0);
+            apply(&propose(wanted_ms, 2, &[]).unwrap(), &mut conf);
+            conf.add_link(1, None, &[("a".to_owned(), "y".to_owned())].into());
+            allow_for_flapping(&mut conf);
+            assert_eq!((detection_ms_of(&conf), missing_for_flapping_ms(&conf)), (expected_ms, 0));
         }
     }
 
     #[test]
     fn it_is_written_for_every_link_once() {
-        let mut conf: CorosyncConf =
-            "nodelist {\n node {\n name: a\n nodeid: 1\n ring0_addr: x\n ring1_addr: y\n }\n}\n"
-                .parse()
-                .unwrap();
+        let mut conf = with_links(1);
         let timing = propose(DETECTION_MS_DEFAULT, 3, &[]).unwrap();
         apply(&timing, &mut conf);
         apply(&timing, &mut conf);

@@ -38,7 +38,7 @@ pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Ti
     let measures = measure::measure_all(host, &host.credentials()?, &here, echoes)?;
     let now = timing::detection_ms_of(&conf);
     let wanted = detection_ms.unwrap_or_else(|| {
-        let default = timing::DETECTION_MS_DEFAULT;
+        let default = timing::default_detection_ms(&conf);
         default.max(timing::shortest_detection_ms(conf.nodes().len(), &measures))
     });
     let timing =

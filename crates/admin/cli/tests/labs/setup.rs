@@ -350,7 +350,7 @@ fn full_timings_are_measured_and_changed_on_all_hosts() {
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let measured = does(&lab, "host2", "hafen quorum tune");
-    for part in ["host1 -> host3 on link 1", "host3 -> host2 on link 0", "within 2500 ms", "margin"] {
+    for part in ["host1 -> host3 on link 1", "host3 -> host2 on link 0", "within 4300 ms", "margin"] {
         assert!(measured.contains(part), "{part} is not in {measured}");
     }
     // The measured latencies depend on the load of the test machine. Only long timeouts fit any load.

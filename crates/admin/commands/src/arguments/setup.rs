@@ -26,7 +26,7 @@ pub(crate) struct InitArguments {
     /// The network of a redundant link. Repeatable
     #[arg(long = "link", value_name = "NETWORK")]
     pub(crate) links: Vec<String>,
-    /// Detect a lost host within this time, in milliseconds (default: 2500)
+    /// Detect a lost host within this time, in milliseconds (default: 2500, or 4300 with several links)
     #[arg(long = "detection", value_name = "MS")]
     pub(crate) detection_ms: Option<u64>,
     /// Use udp multicast with this address instead of knet: one link, unencrypted
@@ -244,7 +244,7 @@ pub(crate) enum FilesCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct TuneArguments {
-    /// Detect a lost host within this time, in milliseconds (default: 2500, or as long as the links need)
+    /// Detect a lost host within this time, in milliseconds (default: 2500, 4300 with several links, or as long as they need)
     #[arg(long = "detection", value_name = "MS")]
     pub(crate) detection_ms: Option<u64>,
     /// Apply the timings on all hosts, with a reload

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use hafen_membership::link::{self, AddedLink};
-use hafen_membership::quorum_device;
+use hafen_membership::{quorum_device, timing};
 use hafen_system::corosync_conf::FallbackKind;
 use hafen_system::{Host, local_daemon};
 
@@ -18,6 +18,8 @@ pub(super) fn run(command: Option<LinkCommand>, json: bool) -> anyhow::Result<Ex
         return Err(WrongInput("--json is only for the list, `hafen link list --json`".to_owned()).into());
     }
     let host = this_host()?;
+    let detection_ms = || host.corosync_conf().ok().as_ref().map(timing::detection_ms_of);
+    let detection_before = detection_ms();
     match command {
         LinkCommand::List { json: own } => print_list(&host, json || own)?,
         LinkCommand::Add { network: Some(network), addresses, storage, .. } => {
@@ -46,6 +48,9 @@ pub(super) fn run(command: Option<LinkCommand>, json: bool) -> anyhow::Result<Ex
             }
         }
         LinkCommand::Carry => link::disk::carrier::run(&host)?,
+    }
+    if let Some(ms) = detection_ms().filter(|ms| Some(*ms) > detection_before) {
+        eprintln!("note: a lost host is now noticed within {ms} ms, to allow for a link that flaps");
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -70,7 +70,7 @@ pub(super) fn add(
     change::change(host, &BTreeSet::new(), |conf| {
         conf.add_link(link, Some(kind), addresses);
         edit(conf);
-        timing::allow_for_fallback_links(conf);
+        timing::allow_for_flapping(conf);
         Ok(())
     })?;
     if connects(host, link, conf.nodes().len() - 1) {

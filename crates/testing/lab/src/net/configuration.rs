@@ -6,7 +6,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use hafen_membership::timing::{self, DETECTION_MS_DEFAULT};
+use hafen_membership::timing;
 use hafen_peer::pki::{Authority, CA_FILE, CA_KEY_FILE, HOST_FILE, HOST_KEY_FILE, HostKey};
 use hafen_system::corosync_conf::{CorosyncConf, Item, NodeEntry, Section};
 use hafen_system::{Paths, disk};
@@ -101,8 +101,8 @@ fn corosync_conf(spec: &LabSpec, net: &NetSpec) -> Result<CorosyncConf, LabError
         conf.add_node(&NodeEntry { id: host.id, name: host.name.clone(), addresses });
     }
     conf.derive_two_node();
-    let detection_ms = net.detection_ms.unwrap_or(DETECTION_MS_DEFAULT);
-    let timing = timing::propose(detection_ms, spec.hosts.len(), &[]).map_err(setup)?;
+    let detection_ms = net.detection_ms.unwrap_or_else(|| timing::default_detection_ms(&conf));
+    let timing = timing::propose(detection_ms, spec.hosts.len(), &[]).map_err(setup)?.for_links_of(&conf);
     timing::apply(&timing, &mut conf);
     Ok(conf)
 }

@@ -186,6 +186,35 @@ fn full_the_link_through_the_disk_outlasts_cuts_restarts_and_stalls() {
 }
 
 #[test]
+fn full_a_link_that_flaps_does_not_split_the_ring() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(2));
+    let line = join_line(&does(&lab, "host1", "hafen init --name web --bind 10.77.0.0/24"));
+    does(&lab, "host2", &line);
+    assert!(does(&lab, "host1", "hafen link add 10.77.1.0/24").contains("within 4300 ms"));
+    // Adding a link and tuning arrive at different timeouts.
+    for command in ["true", "hafen quorum tune --detection 4300 --apply"] {
+        does(&lab, "host1", command);
+        settled(&lab, 2);
+        for _ in 0..4 {
+            until_connected(&lab, "host1", 2);
+            cut(&lab, Link::Eth0);
+            until_connected(&lab, "host1", 1);
+            lab.frame_switch().expect("a switch").heal(None).expect("healed");
+        }
+    }
+    let events = does(&lab, "host1", "hafen events -n 1000");
+    assert!(!events.contains("left the ring"), "{events}");
+
+    assert!(!output_of(&lab, "host1", "hafen check").contains("flaps"));
+    does(&lab, "host1", "hafen quorum tune --detection 4000 --apply");
+    until_prints(&lab, "host1", "hafen check", "hafen quorum tune --detection 4300 --apply");
+}
+
+#[test]
 fn full_a_cluster_moves_to_other_addresses_while_it_runs() {
     if !can_hold_a_lab() {
         return;

@@ -112,7 +112,9 @@ fn the_lease_stays_degraded_until_a_host_that_has_booted_shows_the_disk() {
     let is_degraded = |world: &World| matches!(activation(world, 1), Some(LeaseActivation::Degraded(_)));
     let mut world = active();
     report_disk(&mut world, 2, DiskState::Failed);
-    for (state, disk) in [(LeaseState::Acquiring, DiskState::Working), (LeaseState::NoDisk, DiskState::Failed)] {
+    for (state, disk) in
+        [(LeaseState::Acquiring, DiskState::Working), (LeaseState::NoDisk, DiskState::Failed)]
+    {
         report(&mut world, 2, state, |report| report.own.disk = disk);
         assert!(is_degraded(&world), "{state:?}: {}", world.story());
     }
