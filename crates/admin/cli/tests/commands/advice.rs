@@ -12,8 +12,8 @@ use crate::daemon;
 
 /// Value that replaces placeholders in a quoted command.
 const VALUE: &str = "host1";
-/// The same for `hafen task`, whose only argument is an ID.
-const TASK_ID: &str = "3f9a01c2";
+/// The same for the commands whose only argument is an ID or a number.
+const OTHER_VALUES: [(&str, &str); 2] = [("hafen task ", "3f9a01c2"), ("hafen quorum tune ", "4300")];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
@@ -66,7 +66,8 @@ fn words(command: &str) -> Vec<String> {
     let plain = command.split(['|', '>', '<']).next().unwrap_or_default();
     let plain = plain.split(" -- ").next().unwrap_or_default();
     let words = plain.split_whitespace().skip(1);
-    let value = if command.starts_with("hafen task ") { TASK_ID } else { VALUE };
+    let other = OTHER_VALUES.iter().find(|(start, _)| command.starts_with(start));
+    let value = other.map_or(VALUE, |(_, value)| value);
     words
         .map(|word| place.replace_all(word, |_: &Captures<'_>| value).into_owned())
         .filter(|word| !["...", "…"].contains(&word.as_str()))
