@@ -9,6 +9,7 @@ use super::*;
 mod drain;
 mod facts;
 mod fencing;
+mod links;
 
 const CONF: &str = "totem {\n version: 2\n cluster_name: test\n config_version: 3\n crypto_cipher: aes256\n crypto_hash: sha256\n}\n\
     nodelist {\n node {\n name: host1\n nodeid: 1\n ring0_addr: 10.0.0.1\n ring1_addr: 10.0.1.1\n }\n\
@@ -103,13 +104,7 @@ fn a_healthy_cluster_has_a_line_for_every_topic_and_no_worse_than_advice() {
 #[test]
 fn every_problem_is_reported_with_a_hint() {
     type Break = fn(&mut CheckInput);
-    let cases: [(Break, Topic, Level, &str); 36] = [
-        (
-            |s| s.conf.as_mut().expect("a configuration").top("totem").set("token", "1000"),
-            Topic::SinglePoint,
-            Level::Warning,
-            "a link that flaps",
-        ),
+    let cases: [(Break, Topic, Level, &str); 35] = [
         (|s| second(s).check.has_real_time_on_one_cpu = true, Topic::Hosts, Level::Warning, "one CPU"),
         (
             |s| second(s).check.names.get_mut("host3").expect("known").clear(),
