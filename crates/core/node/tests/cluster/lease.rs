@@ -299,13 +299,23 @@ fn after_a_power_failure_one_host_starts_only_when_the_other_is_proven_off() {
 }
 
 #[test]
-fn an_operator_can_proceed_without_the_other_host_and_the_lease_disk() {
-    let (mut world, _) = one_returns();
-    report(&mut world, 2, LeaseState::NoDisk, |_| ());
-    assert!(world.status(2).advice.contains(&Advice::ProceedWithout { host: "host1".into() }));
-    world.ask(2, Request::ProceedWithout { host: "host1".into(), origin: "a test".into() });
+fn a_host_that_proceeds_alone_ends_the_lease_only_if_its_slot_can_say_so() {
     let is_free = |world: &World| matches!(&order(world, 2).setup, Setup::Use(settings) if !settings.counts);
-    world.until("the lease no longer counts", is_free);
+    for (state, disk) in
+        [(LeaseState::Excluded, DiskState::Working), (LeaseState::NoDisk, DiskState::Stalled)]
+    {
+        let (mut world, _) = one_returns();
+        report(&mut world, 2, state, |report| report.own.disk = disk);
+        assert!(world.status(2).advice.contains(&Advice::ProceedWithout { host: "host1".into() }));
+        world.ask(2, Request::ProceedWithout { host: "host1".into(), origin: "a test".into() });
+        world.pass(60_000);
+        assert_eq!(is_free(&world), disk == DiskState::Working, "{}", world.story());
+
+        let edits = vec![Edit::Delete { id: "o2".into(), missing_ok: false }];
+        world
+            .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".into(), written: None });
+        world.until("the lease disk is removed", |world| order(world, 2).setup == Setup::Off);
+    }
 }
 
 #[test]

@@ -199,10 +199,14 @@ impl Node {
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }
-            // A lease that no host can take would keep all resources down.
+            // A lease that no host can take would keep all resources down. A minority ends it only if its slots can say so: the
+            // other hosts may boot out of its reach, and would take silent slots as proof.
             Some(stage) => {
+                let may_end = |lease: HostLease| {
+                    lease.state.is_failed() && (self.majority_is_here() || lease.disk == DiskState::Working)
+                };
                 let cannot_help = |record: &HostRecord| match record.state() {
-                    HostState::Member => self.lease_of(record).is_some_and(|lease| lease.state.is_failed()),
+                    HostState::Member => self.lease_of(record).is_some_and(may_end),
                     HostState::Down { proof } => *proof == Some(ProofLevel::Human) || self.majority_is_here(),
                     _ => false,
                 };
