@@ -29,6 +29,13 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     active
 }
 
+/// Returns the target of a failed `migrate_to` that is the latest operation.
+pub(crate) fn failed_departure(history: &ResourceHistory) -> Option<&str> {
+    let last = history.operations.values().max_by_key(|record| record.call_id)?;
+    let has_failed = last.task == OperationName::MigrateTo && (last.op_status, last.rc) != (STATUS_DONE, 0);
+    last.migration.as_ref().filter(|_| has_failed).map(|(_, target)| target.as_str())
+}
+
 /// Whether the resource is active, and has not failed since it was last started.
 pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
     let has_recovered = |failure: &OperationRecord| {

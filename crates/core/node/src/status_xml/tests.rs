@@ -243,6 +243,29 @@ fn what_may_have_started_on_a_host_that_is_left_alone_starts_nowhere_else() {
     }
 }
 
+/// The stops may have been blocked for longer than the failure timeout.
+#[test]
+fn a_failed_migration_does_not_expire_before_its_recovery() {
+    let (mut source, mut target) = (HostStatus::default(), HostStatus::default());
+    ended_at(&mut target, &order("monitor", 0, 2, 7), 7, 1_687_308_370);
+    ended_at(&mut source, &order("start", 0, 3, 0), 0, 1_687_308_380);
+    let mut migrate_to = order("migrate_to", 0, 4, 0);
+    migrate_to.meta.insert("migrate_source".into(), "node1".into());
+    migrate_to.meta.insert("migrate_target".into(), "node2".into());
+    ended_at(&mut source, &migrate_to, 1, 1_687_308_390);
+    let mut cib = Cib::parse(FORGETFUL).expect("a CIB");
+    cib.set_property("stonith-enabled", "false");
+    let host_state = &HostState::Member;
+    let hosts = [(1, "node1", &source), (2, "node2", &target)];
+    write(
+        &mut cib,
+        hosts.map(|(id, uname, status)| HostSnapshot { host: HostId(id), uname, host_state, status }),
+    );
+    let plan = hafen_scheduler::schedule(&cib, 1_687_312_000);
+    let stops = plan.actions.iter().filter(|action| action.operation_key() == "dummy_stop_0");
+    assert_eq!(stops.count(), 2, "{plan:?}");
+}
+
 /// The migration's source is gone, and its records with it.
 #[test]
 fn what_failed_to_arrive_is_looked_for_when_the_failure_has_expired() {

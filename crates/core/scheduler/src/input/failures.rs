@@ -172,7 +172,7 @@ impl<'a> Cluster<'a> {
     /// Whether an operation's result has expired. Also schedules clearing the fail count if all its failures have expired, or if
     /// the parameters have changed since the failure.
     pub(crate) fn failure_expired(&mut self, history: &NodeHistory<'a>, record: &Record<'a>) -> bool {
-        if record.status == status::NOT_INSTALLED {
+        if record.status == status::NOT_INSTALLED || record.is_unrecovered_migration() {
             return false;
         }
         let (resource, node) = (history.resource, history.node);

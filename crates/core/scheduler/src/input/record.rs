@@ -62,6 +62,16 @@ pub struct Record<'a> {
 }
 
 impl<'a> Record<'a> {
+    /// Whether this is the record of a failed `migrate_to`, with no later one-time operation on its node. It must not expire,
+    /// because nothing else says that the resource may be on both hosts.
+    pub(crate) fn is_unrecovered_migration(&self) -> bool {
+        let is_later = |other: Record<'_>| other.interval_ms == 0 && other.call > self.call;
+        self.id.ends_with("_migrate_to_0")
+            && self.rc != self.expected
+            && self.status != status::PENDING
+            && self.element.parent().is_some_and(|parent| !parent.children().map(Record::read).any(is_later))
+    }
+
     pub(crate) fn read(element: Element<'a>) -> Record<'a> {
         let mut record = Record {
             element,

@@ -289,6 +289,15 @@ impl Node {
         lost.any(|record| record.uname == uname)
     }
 
+    /// Returns the host that may run a resource because a migration to it has failed, and was not recovered.
+    fn failed_migration_target(&self, id: &str) -> Option<&str> {
+        let histories = self.replica.node_entries().filter_map(|entry| entry.status.resources.get(id));
+        let mut targets = histories.filter_map(|history| history::failed_departure(history));
+        targets.find(|target| {
+            self.replica.node_entries().any(|entry| entry.name == *target && entry.status.claims.may_run(id))
+        })
+    }
+
     fn resource_report(&self, id: &str, agent: String, unseen: &[&str]) -> ResourceReport {
         let id = id.to_owned();
         let virtual_machine = VmAgent::named(&agent).is_some();
@@ -329,6 +338,7 @@ impl Node {
         let lost_node = self.last_seen_on_remote(&id).filter(|_| hosts.is_empty());
         hosts.extend(lost_node.map(str::to_owned));
         let claimed = if hosts.is_empty() { self.unconfirmed_sites(&id) } else { Vec::new() };
+        let target = self.failed_migration_target(&id);
         let state = match doing {
             Some(OperationName::Start) => ResourceState::Starting,
             Some(OperationName::Stop) => ResourceState::Stopping,
@@ -336,7 +346,7 @@ impl Node {
             _ if is_unsettled => ResourceState::Migrating,
             // The state after a failed stop is unknown, and fencing may not be used to resolve it.
             _ if blocked => ResourceState::Blocked,
-            _ if lost_node.is_some() => ResourceState::Unknown,
+            _ if lost_node.is_some() || target.is_some() => ResourceState::Unknown,
             _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => {
                 ResourceState::Unknown
             }
@@ -347,6 +357,9 @@ impl Node {
             _ => ResourceState::Stopped,
         };
         let reason = match state {
+            ResourceState::Unknown if target.is_some() => {
+                format!("its migration to {} has failed, so it may run there", target.unwrap_or_default())
+            }
             ResourceState::Unknown if !claimed.is_empty() => {
                 format!("it may run on {}, where no probe has shown that it is stopped", claimed.join(", "))
             }
