@@ -138,7 +138,8 @@ impl Node {
     fn ask_for_suspension(&mut self) {
         let Some(coordinator) = self.membership.coordinator else { return };
         let is_open = self.membership.phase == Phase::Synchronised && self.membership.term_open;
-        if !is_open || !self.lease_counts() || !self.knows_no_lease(&self.replica.uname(coordinator.host)) {
+        let is_needed = self.lease_counts() && self.knows_no_lease(&self.replica.uname(coordinator.host));
+        if !is_open || !is_needed || !self.may_end_lease() {
             return;
         }
         let (succession, epoch) = (self.membership.successions, self.replica.version().epoch);

@@ -190,6 +190,7 @@ impl Node {
             None => Some(LeaseActivation::Starting(number)),
             Some(LeaseActivation::Suspended) => all(&|record| is_member(record) && !is_leaving(record))
                 .then_some(LeaseActivation::Starting(number)),
+            Some(stage) if self.lease_counts() && !self.may_end_lease() => self.stage_after(stage),
             Some(_) if self.would_shutdown_reset_a_host() || self.would_host_change_strand_a_host() => {
                 Some(LeaseActivation::Suspended)
             }
@@ -199,14 +200,10 @@ impl Node {
             Some(LeaseActivation::Starting(number)) => {
                 all(&|record| self.holds_lease(record)).then_some(LeaseActivation::Active(number))
             }
-            // A lease that no host can take would keep all resources down. A minority ends it only if its slots can say so: the
-            // other hosts may boot out of its reach, and would take silent slots as proof.
+            // A lease that no host can take would keep all resources down.
             Some(stage) => {
-                let may_end = |lease: HostLease| {
-                    lease.state.is_failed() && (self.majority_is_here() || lease.disk == DiskState::Working)
-                };
                 let cannot_help = |record: &HostRecord| match record.state() {
-                    HostState::Member => self.lease_of(record).is_some_and(may_end),
+                    HostState::Member => self.lease_of(record).is_some_and(|lease| lease.state.is_failed()),
                     HostState::Down { proof } => *proof == Some(ProofLevel::Human) || self.majority_is_here(),
                     _ => false,
                 };
@@ -215,6 +212,15 @@ impl Node {
                     .or_else(|| self.stage_after(stage))
             }
         }
+    }
+
+    /// Whether the members may end a lease that counts. A minority may only if its slots can say so: the other hosts could boot
+    /// out of its reach, and would take silent slots as proof.
+    pub(super) fn may_end_lease(&self) -> bool {
+        let can_say_so =
+            |lease: HostLease| lease.disk == DiskState::Working || lease.state == LeaseState::Alone;
+        let mut members = self.replica.hosts.values().filter(|record| is_member(record));
+        self.majority_is_here() || members.all(|record| self.lease_of(record).is_some_and(can_say_so))
     }
 
     /// Whether a host has a lease, and only its peers renew it.

@@ -7,9 +7,9 @@ use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 
 use super::doubts::watches_after_blackout;
-use super::{activation, active, order, report, with_lease};
-use crate::settled;
+use super::{activation, active, one_returns, order, report, with_lease};
 use crate::world::World;
+use crate::{property, running_on, settled};
 
 pub(super) fn report_disk(world: &mut World, host: u32, disk: DiskState) {
     report(world, host, LeaseState::Held, |report| report.own.disk = disk);
@@ -172,5 +172,26 @@ fn a_member_with_the_disk_fences_by_the_lease() {
         world.pass(2_000);
         let by: Vec<HostId> = world.node(1).replica().fencings.values().map(|start| start.by.host).collect();
         assert_eq!(by, [HostId(3 - stalled)], "{action}: {}", world.story());
+    }
+}
+
+/// The other host may boot out of its reach, and would take its silent slot as proof.
+#[test]
+fn a_host_that_proceeds_alone_without_the_disk_suspends_no_lease() {
+    let adds_a_host: fn(&mut World) = |world| world.list_hosts(&[1, 2, 3]);
+    let leaves_with_its_vms: fn(&mut World) = |world| {
+        world.ask(2, property("maintenance-mode", "true"));
+        world.pass(1_000);
+        world.ask(2, Request::Shutdown);
+    };
+    for step in [leaves_with_its_vms, adds_a_host] {
+        let (mut world, _) = one_returns();
+        report_disk(&mut world, 2, DiskState::Stalled);
+        world.ask(2, Request::ProceedWithout { host: "host1".into(), origin: "a test".into() });
+        world.until("vm1 runs", |world| running_on(world, "vm1") == [2]);
+        step(&mut world);
+        world.pass(10_000);
+        let setup = &order(&world, 2).setup;
+        assert!(matches!(setup, Setup::Use(settings) if settings.counts), "{setup:?}: {}", world.story());
     }
 }
