@@ -1,13 +1,13 @@
 //! Order and pace of VM operations: after a power cut, in a drain, and when all hosts shut down.
 
-use hafen_api::{AttributeMode, Edit, Request};
+use hafen_api::{AttributeMode, Edit, Request, ResourceState};
 use hafen_node::api::{CopyResult, Input};
 use hafen_protocol::HostId;
 use hafen_scheduler::SHUTDOWN_ALL;
 use hafen_vm_config::{DomainListing, PauseReason};
 
 use crate::world::World;
-use crate::{running_on, settled};
+use crate::{property, recovery, running_on, settled};
 
 const NAMES: [&str; 4] = ["low", "plain", "high", "needed"];
 
@@ -199,4 +199,23 @@ fn every_host_shows_a_paused_vm_as_paused() {
             world.status(2).resources.into_iter().map(|one| (one.state, one.paused)).collect();
         assert_eq!(shown, [None, pause, None, None].map(|pause| (hafen_api::ResourceState::Running, pause)));
     }
+}
+
+#[test]
+fn a_vm_is_unknown_until_its_failed_migration_is_recovered() {
+    let mut world = recovery::cluster("");
+    world.agents.slow.insert(("a".to_owned(), "migrate_to".to_owned()), 5_000);
+    world.agents.fail(1, "a", "migrate_to", 1);
+    recovery::move_to(&mut world, "a", 2);
+    world.until("the migration begins", |world| done(world, "migrate_to") == ["a"]);
+    world.ask(1, property("maintenance-mode", "true"));
+    world.pass(60_000);
+    let report = |world: &mut World| world.status(1).resources.into_iter().find(|one| one.id == "a").unwrap();
+    assert_eq!(report(&mut world).state, ResourceState::Unknown, "{}", world.story());
+    assert_eq!(report(&mut world).reason, "its migration to host2 has failed, so it may run there");
+
+    world.ask(1, property("maintenance-mode", "false"));
+    world.pass(60_000);
+    assert_eq!(report(&mut world).state, ResourceState::Running, "{}", world.story());
+    assert_eq!(running_on(&world, "a"), [2]);
 }
