@@ -38,9 +38,9 @@ const RETRANSMIT_MS_MINIMUM: f64 = 30.0;
 /// The pings on the link through the lease disk. Each is a write, a busy disk delays them, and no other link waits to take over.
 const DISK_PING_INTERVAL_MS: u64 = 250;
 const DISK_PING_TIMEOUT_MS: u64 = 2_000;
-/// The least ping timeout that is chosen for the sake of a flapping link. knet looks at its timers only every 200 ms.
+/// The least ping timeout that is known to help against a flapping link.
 const PING_TIMEOUT_MS_MINIMUM: u64 = 500;
-/// After a link's loss, knet multiplies its ping timeout by the seconds that are left of this period.
+/// The period after a link's loss in which knet lengthens its ping timeout. The formula that uses it fits the times in the tests.
 const BACKOFF_MS: u64 = 10_000;
 /// The time that the ring gets to form again on another link.
 const RECOVERY_MS: u64 = 600;
@@ -72,12 +72,21 @@ impl Timing {
     }
 
     /// Returns these timings with a ping timeout that lets the links of `conf` take over from one that flaps, if there is one.
+    /// A fallback link exists only to prevent a split, so with one they become longer if they must.
     #[must_use]
     pub fn for_links_of(self, conf: &CorosyncConf) -> Self {
-        let split_ms = self.token_ms + self.consensus_ms;
+        let least_ms =
+            if conf.fallback_links().is_empty() { 0 } else { link_switch_ms(PING_TIMEOUT_MS_MINIMUM) };
+        let split_ms = least_ms.max(self.token_ms + self.consensus_ms);
+        let consensus_ms = split_ms - self.token_ms;
         let mut shorter = (PING_TIMEOUT_MS_MINIMUM..=self.ping_timeout_ms).rev();
         let fitting = shorter.find(|ms| has_several_links(conf) && link_switch_ms(*ms) <= split_ms);
-        Self { ping_timeout_ms: fitting.unwrap_or(self.ping_timeout_ms), ..self }
+        Self {
+            consensus_ms,
+            detection_ms: self.detection_ms.max(least_ms + OVERHEAD_MS),
+            ping_timeout_ms: fitting.unwrap_or(self.ping_timeout_ms),
+            ..self
+        }
     }
 }
 
@@ -174,7 +183,8 @@ fn has_several_links(conf: &CorosyncConf) -> bool {
 
 /// Returns how long the ring may be without a link if its link fails again just after it has come up.
 fn link_switch_ms(ping_timeout_ms: u64) -> u64 {
-    let notice_ms = BACKOFF_MS - BACKOFF_MS * 1_000 / ping_timeout_ms.saturating_add(1_000);
+    let timeout_ms = ping_timeout_ms.max(PING_TIMEOUT_MS_MINIMUM);
+    let notice_ms = BACKOFF_MS - BACKOFF_MS * 1_000 / timeout_ms.saturating_add(1_000);
     (notice_ms + RECOVERY_MS).next_multiple_of(100)
 }
 
@@ -330,6 +340,19 @@ mod tests {
             conf.add_link(1, None, &[("a".to_owned(), "y".to_owned())].into());
             allow_for_flapping(&mut conf);
             assert_eq!((detection_ms_of(&conf), missing_for_flapping_ms(&conf)), (expected_ms, 0));
+        }
+    }
+
+    #[test]
+    fn a_fallback_link_gets_time_to_take_over_whatever_is_asked() {
+        for wanted_ms in (1_500..15_000).step_by(50) {
+            let mut conf = with_links(0);
+            let kind = hafen_system::corosync_conf::FallbackKind::Storage;
+            conf.add_link(6, Some(kind), &[("a".to_owned(), "y".to_owned())].into());
+            let timing = propose(wanted_ms, 2, &[]).unwrap().for_links_of(&conf);
+            apply(&timing, &mut conf);
+            assert_eq!((timing.detection_ms, missing_for_flapping_ms(&conf)), (wanted_ms.max(4_300), 0));
+            assert!(detection_ms_of(&conf).abs_diff(timing.detection_ms) <= 3, "{timing}");
         }
     }
 

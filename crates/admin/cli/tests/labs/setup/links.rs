@@ -185,6 +185,24 @@ fn full_the_link_through_the_disk_outlasts_cuts_restarts_and_stalls() {
     until_prints(&lab, "host2", "ip link show hafen-disk", "does not exist");
 }
 
+/// Founds a cluster of the first two hosts, with one link.
+fn found_with_one_link(lab: &Lab) {
+    let line = join_line(&does(lab, "host1", "hafen init --name web --bind 10.77.0.0/24"));
+    does(lab, "host2", &line);
+}
+
+/// Cuts the first link four times, each time just after its return. Returns whether the ring has ever split.
+fn splits_when_a_link_flaps(lab: &Lab) -> bool {
+    settled(lab, 2);
+    for _ in 0..4 {
+        until_connected(lab, "host1", 2);
+        cut(lab, Link::Eth0);
+        until_connected(lab, "host1", 1);
+        lab.frame_switch().expect("a switch").heal(None).expect("healed");
+    }
+    does(lab, "host1", "hafen events -n 1000").contains("left the ring")
+}
+
 #[test]
 fn full_a_link_that_flaps_does_not_split_the_ring() {
     if !can_hold_a_lab() {
@@ -192,26 +210,18 @@ fn full_a_link_that_flaps_does_not_split_the_ring() {
     }
     let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
-    let line = join_line(&does(&lab, "host1", "hafen init --name web --bind 10.77.0.0/24"));
-    does(&lab, "host2", &line);
+    found_with_one_link(&lab);
     assert!(does(&lab, "host1", "hafen link add 10.77.1.0/24").contains("within 4300 ms"));
+    assert!(!splits_when_a_link_flaps(&lab));
     // Adding a link and tuning arrive at different timeouts.
-    for command in ["true", "hafen quorum tune --detection 4300 --apply"] {
-        does(&lab, "host1", command);
-        settled(&lab, 2);
-        for _ in 0..4 {
-            until_connected(&lab, "host1", 2);
-            cut(&lab, Link::Eth0);
-            until_connected(&lab, "host1", 1);
-            lab.frame_switch().expect("a switch").heal(None).expect("healed");
-        }
-    }
-    let events = does(&lab, "host1", "hafen events -n 1000");
-    assert!(!events.contains("left the ring"), "{events}");
+    does(&lab, "host1", "hafen quorum tune --detection 4300 --apply");
+    assert!(!splits_when_a_link_flaps(&lab));
 
     assert!(!output_of(&lab, "host1", "hafen check").contains("flaps"));
     does(&lab, "host1", "hafen quorum tune --detection 4000 --apply");
     until_prints(&lab, "host1", "hafen check", "hafen quorum tune --detection 4300 --apply");
+    does(&lab, "host1", "hafen quorum tune --detection 2500 --apply");
+    assert!(splits_when_a_link_flaps(&lab), "the warning has a reason");
 }
 
 #[test]
@@ -221,8 +231,7 @@ fn full_a_cluster_moves_to_other_addresses_while_it_runs() {
     }
     let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(3));
-    let line = join_line(&does(&lab, "host1", "hafen init --name web --bind 10.77.0.0/24"));
-    does(&lab, "host2", &line);
+    found_with_one_link(&lab);
     settled(&lab, 2);
     let ring = ring_id(&lab, "host1");
     refuses(&lab, "host1", "hafen link remove 0", &["the last one"]);
@@ -265,8 +274,7 @@ fn full_the_site_file_makes_a_storage_network_a_link() {
     }
     let place = LabFolder::new();
     let (lab, _lease) = up(&place, bare(2));
-    let line = join_line(&does(&lab, "host1", "hafen init --name web --bind 10.77.0.0/24"));
-    does(&lab, "host2", &line);
+    found_with_one_link(&lab);
     settled(&lab, 2);
     for host in HOSTS {
         // Stand-ins for NFS, on the host's own /usr.
