@@ -269,6 +269,7 @@ scenarios! {
     lease: "net-lease",
     full_lease_power_of_one: "net-lease-power",
     full_lease_power_of_both: "net-lease-blackout",
+    full_lease_disk_gone_for_good: "net-lease-gone",
     full_lease_san_of_both: "net-lease-san",
     full_lease_network_and_san_of_both: "net-lease-both",
     full_lease_hung_kernel: "net-lease-hang",

@@ -83,7 +83,7 @@ macro_rules! built_in {
 }
 
 /// The scenarios that are embedded in the executable.
-const BUILT_IN: [BuiltIn; 37] = [
+const BUILT_IN: [BuiltIn; 38] = [
     built_in!("failover", "commands", "events"),
     built_in!("migrate", "commands", "events"),
     built_in!("daemon-killed", "commands", "events"),
@@ -124,6 +124,7 @@ const BUILT_IN: [BuiltIn; 37] = [
     built_in!("net-lease", "stand", "commands", "events"),
     built_in!("net-lease-power", "stand", "commands"),
     built_in!("net-lease-blackout", "stand", "commands"),
+    built_in!("net-lease-gone", "stand", "commands"),
     built_in!("net-lease-san", "stand", "commands"),
     built_in!("net-lease-both", "stand", "commands"),
     built_in!("net-lease-hang", "stand", "commands"),
