@@ -1,6 +1,6 @@
 //! The time that a starting cluster waits for a missing host.
 
-use hafen_api::Request;
+use hafen_api::{Advice, Request};
 use hafen_protocol::HostId;
 
 use crate::recovery::{cluster, configuration, fencings};
@@ -87,4 +87,19 @@ fn a_host_that_restores_quorum_is_not_fenced_before_its_daemon_joins() {
     assert_eq!(fencings(&world), 1, "{}", world.story());
     world.pass(10_000);
     assert_eq!(fencings(&world), 2, "its daemon stays away: {}", world.story());
+}
+
+#[test]
+fn the_status_names_the_way_out_if_a_missing_host_cannot_be_fenced() {
+    let mut world = restarted(cluster(""), &[]);
+    world.fencing_fails = true;
+    let confirm = Advice::ConfirmOff { host: "host3".to_owned() };
+    world.until("the fencing begins", |world| fencings(world) > 0);
+    world.pass(60_000);
+    let status = world.status(2);
+    assert!(status.advice.contains(&confirm), "{status:?}");
+    assert!(status.protection[0].what.starts_with("host3 is lost, and fencing it failed"), "{status:?}");
+    world.ask(2, Request::ConfirmOff { host: "host3".to_owned(), origin: "a test".to_owned() });
+    world.until("c runs", |world| running_on(world, "c").len() == 1);
+    assert!(!world.status(2).advice.contains(&confirm));
 }

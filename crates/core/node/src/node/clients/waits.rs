@@ -68,7 +68,7 @@ impl Node {
     }
 
     /// The lost hosts and remote nodes whose fencing is due.
-    fn sites_to_fence(&self) -> Vec<HostId> {
+    pub(crate) fn sites_to_fence(&self) -> Vec<HostId> {
         if !self.fencing_enabled() || !self.quorate() || !self.replica.startup_complete {
             return Vec::new();
         }

@@ -19,8 +19,11 @@ const HOSTS_SHOWN: usize = 5;
 impl Node {
     /// Returns the hosts that must be fenced but cannot be.
     pub(crate) fn unfenced_hosts(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
+        let due = self.sites_to_fence();
         let lost = self.replica.hosts.iter();
-        let lost = lost.filter(|(_, record)| matches!(record.state(), HostState::Unclean { .. }));
+        let lost = lost.filter(|(host, record)| {
+            matches!(record.state(), HostState::Unclean { .. }) || due.contains(host)
+        });
         let gap = |(&host, record): (&HostId, &HostRecord)| {
             let (name, trouble) = (&record.uname, self.fencing_trouble(host)?);
             let way_out = match self.membership.in_ring(host) {
