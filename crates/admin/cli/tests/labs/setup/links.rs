@@ -200,7 +200,10 @@ fn splits_when_a_link_flaps(lab: &Lab) -> bool {
         until_connected(lab, "host1", 1);
         lab.frame_switch().expect("a switch").heal(None).expect("healed");
     }
-    does(lab, "host1", "hafen events -n 1000").contains("left the ring")
+    let events = does(lab, "host1", "hafen events -n 1000");
+    // Shown only if the test fails.
+    println!("{events}");
+    events.contains("left the ring")
 }
 
 #[test]
