@@ -36,8 +36,8 @@ impl Fencing {
         }
         let timeout_ms = self.device().and_then(|device| device.actions.get("off")?.timeout_ms);
         if now.monotonic_ms - self.device_began_ms >= timeout_ms.unwrap_or(self.start.timeout_ms) {
-            return self
-                .lease_failed("it still renews its lease, or the lease disk cannot be read".to_owned(), now);
+            let why = "it still renews its lease or never had one, or the lease disk cannot be read";
+            return self.lease_failed(why.to_owned(), now);
         }
         self.wait_until_ms = now.monotonic_ms + CHECK_PAUSE_MS;
         Next::Wait(self.wait_until_ms)
