@@ -5,6 +5,7 @@ mod disk;
 mod drill;
 mod facts;
 mod lease;
+mod lease_end;
 mod outages;
 mod timings;
 mod waits;
@@ -25,7 +26,8 @@ pub use disk::{
 pub use drill::second_reset_warning;
 pub(crate) use drill::{TIMEOUT_MAXIMUM_MS, refuse_second_reset};
 pub use facts::LeaseFacts;
-pub use lease::{LeaseOptions, LeaseSetup, Weakness, softdog_sentence};
+pub use lease::{LeaseOptions, LeaseRemoval, LeaseSetup, Weakness, softdog_sentence};
+pub(crate) use lease_end::refuse_unseen_end;
 pub(crate) use outages::is_card;
 pub use outages::{Outage, OutageKind, RingFacts, outages};
 pub(crate) use timings::refuse_short_lease;

@@ -49,6 +49,11 @@ impl HostLease {
     pub fn depends_on_peers(&self) -> bool {
         self.state == LeaseState::Held && self.disk != DiskState::Working
     }
+
+    /// Whether the host's slot says, or can be made to say, that it goes on without a lease.
+    pub fn can_mark_slot(&self) -> bool {
+        self.disk == DiskState::Working || self.state == LeaseState::Alone
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -99,6 +99,9 @@ pub(crate) enum FenceCommand {
         /// Remove it even if no other device fences its hosts
         #[arg(long)]
         force: bool,
+        /// For disk: state that no host can reach it again, not even one that is absent now
+        #[arg(long)]
+        disk_is_gone: bool,
     },
     /// Prepare work on the network: begin maintenance mode, and disarm the watchdogs
     ///

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use hafen_api::{FenceCheck, FenceOutcome, FenceRecord, HostReport, NodeState, StatusReport};
 use hafen_client::{Client, ClientError};
-use hafen_operations::self_fencing::second_reset_warning;
+use hafen_operations::self_fencing::{LeaseRemoval, second_reset_warning};
 use hafen_operations::{Cluster, Fence};
 
 use super::editing::{cluster, guard_settings};
@@ -45,7 +45,9 @@ pub(super) fn run(command: FenceCommand, connection: &ConnectionOptions) -> anyh
         }
         FenceCommand::Add(options) => add::run(&options, connection)?,
         FenceCommand::Change(options) => change::change(&options, connection)?,
-        FenceCommand::Remove { device, force } => change::remove(&device, force, connection)?,
+        FenceCommand::Remove { device, force, disk_is_gone } => {
+            change::remove(&device, LeaseRemoval { force, is_disk_gone: disk_is_gone }, connection)?;
+        }
         FenceCommand::Disarm { force } => self_fencing::disarm(force, connection)?,
         FenceCommand::Arm { assume_yes } => self_fencing::arm(assume_yes.yes, connection)?,
         FenceCommand::Forget { target, .. } => forget(target, connection)?,

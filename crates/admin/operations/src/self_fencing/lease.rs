@@ -13,7 +13,8 @@ use super::outages::SEPARATE_STORAGE;
 use super::watchdog::{WAIT, last_fencing, raise_wait, set_device_timeout};
 use super::{
     AddDiskLink, ChosenWatchdog, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk,
-    InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal, without_device,
+    InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal,
+    refuse_unseen_end, without_device,
 };
 use crate::{Cluster, Failure, lease_problems, names, timings_out_of_range};
 
@@ -39,6 +40,15 @@ pub struct LeaseOptions {
     /// Whether only settings change, so that a disk that needs formatting is refused.
     pub keeps_disk: bool,
     pub watchdog: WatchdogOptions,
+}
+
+/// The options of [`Cluster::remove_lease_disk`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LeaseRemoval {
+    /// Whether hosts may be left without fencing.
+    pub force: bool,
+    /// Whether the user has stated that no host can reach the disk again, not even an absent one.
+    pub is_disk_gone: bool,
 }
 
 /// The result of [`Cluster::add_lease_disk`].
@@ -281,24 +291,30 @@ impl Cluster {
         })
     }
 
-    /// Switches the lease off, and leaves the disk as it is. Without `force`, it refuses to leave a host without fencing. Returns
-    /// the reason if the link through the disk stays.
-    pub fn remove_lease_disk(&mut self, force: bool) -> Result<Option<String>, Failure> {
+    /// Switches the lease off, and leaves the disk as it is. Returns the reason if the link through the disk stays.
+    pub fn remove_lease_disk(&mut self, options: LeaseRemoval) -> Result<Option<String>, Failure> {
         let cib = self.cib(false)?;
         if cib.lease_disk().is_none() {
             return Err(refusal("there is no lease disk"));
         }
         let bare = without_device(&cib);
-        if !force && !bare.is_empty() && cib.counts_on_lease() && !cib.counts_on_watchdog() {
+        if !options.force && !bare.is_empty() && cib.counts_on_lease() && !cib.counts_on_watchdog() {
             return Err(last_fencing(&bare));
+        }
+        let remove = |cib: &mut Cib| {
+            remove_properties(cib, &[DISK, SECRET]);
+            remove_levels(cib);
+            Ok(())
+        };
+        if !options.is_disk_gone {
+            // A refusal must leave the link in place too.
+            let mut after = cib.clone();
+            remove(&mut after)?;
+            refuse_unseen_end(self.running()?, &cib, &after)?;
         }
         let here = self.running()?.status()?.host;
         let link = self.call(&here, &RemoveDiskLink {});
-        self.change_unasked(|cib| {
-            remove_properties(cib, &[DISK, SECRET]);
-            remove_levels(cib);
-            Ok::<_, Failure>(())
-        })?;
+        if options.is_disk_gone { self.record(remove) } else { self.change_unasked(remove) }?;
         Ok(link.err().map(|error| error.to_string()))
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use hafen_api::Edit;
 use hafen_cib::views::{Constraint, FencingDevice};
 use hafen_cib::{Cib, Patchset};
+use hafen_operations::self_fencing::LeaseRemoval;
 
 use super::super::secret;
 use super::super::vm::change as make;
@@ -100,17 +101,20 @@ fn changed(before: &Cib, id: &str, changes: &BTreeMap<&str, Option<&str>>) -> an
     Ok(after)
 }
 
-pub(super) fn remove(id: &str, force: bool, connection: &ConnectionOptions) -> anyhow::Result<()> {
+pub(super) fn remove(id: &str, options: LeaseRemoval, connection: &ConnectionOptions) -> anyhow::Result<()> {
+    if options.is_disk_gone && id != DISK {
+        return Err(WrongInput("--disk-is-gone is only for `hafen fence remove disk`".to_owned()).into());
+    }
     let mut client = target::connect(connection)?;
     let cib = Cib::parse(&client.cib(false)?)?;
     if [DISK, WATCHDOG].contains(&id) && device(&cib, id).is_err() {
         return self_fencing::remove(
             &mut super::cluster_of(client, &format!("fence remove {id}")),
             id,
-            force,
+            options,
         );
     }
-    let edits = removal(&cib, id, force)?;
+    let edits = removal(&cib, id, options.force)?;
     make(client, edits, &format!("fence remove {id}"))?;
     outln!("The device {id} is out of the cluster.");
     Ok(())

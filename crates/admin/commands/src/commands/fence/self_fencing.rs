@@ -3,7 +3,9 @@
 use hafen_cib::Cib;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::Cluster;
-use hafen_operations::self_fencing::{ChosenWatchdog, LeaseOptions, WatchdogOptions, softdog_sentence};
+use hafen_operations::self_fencing::{
+    ChosenWatchdog, LeaseOptions, LeaseRemoval, WatchdogOptions, softdog_sentence,
+};
 
 use super::super::editing::{cluster, guard_settings};
 use super::super::text::wrapped;
@@ -162,13 +164,13 @@ pub(in crate::commands) fn add_disk(cluster: &mut Cluster, options: &LeaseOption
     Ok(())
 }
 
-pub(super) fn remove(cluster: &mut Cluster, what: &str, force: bool) -> anyhow::Result<()> {
+pub(super) fn remove(cluster: &mut Cluster, what: &str, options: LeaseRemoval) -> anyhow::Result<()> {
     if what == WATCHDOG {
-        cluster.remove_watchdog(force)?;
+        cluster.remove_watchdog(options.force)?;
         outln!("Watchdog fencing is off.");
         return Ok(());
     }
-    if let Some(why) = cluster.remove_lease_disk(force)? {
+    if let Some(why) = cluster.remove_lease_disk(options)? {
         warn(format!(
             "a link through the disk may be left ({why}). Remove it later with `hafen link remove LINK`."
         ));

@@ -217,10 +217,9 @@ impl Node {
     /// Whether the members may end a lease that counts. A minority may only if its slots can say so: the other hosts could boot
     /// out of its reach, and would take silent slots as proof.
     pub(super) fn may_end_lease(&self) -> bool {
-        let can_say_so =
-            |lease: HostLease| lease.disk == DiskState::Working || lease.state == LeaseState::Alone;
         let mut members = self.replica.hosts.values().filter(|record| is_member(record));
-        self.majority_is_here() || members.all(|record| self.lease_of(record).is_some_and(can_say_so))
+        self.majority_is_here()
+            || members.all(|record| self.lease_of(record).is_some_and(|lease| lease.can_mark_slot()))
     }
 
     /// Whether a host has a lease, and only its peers renew it.
