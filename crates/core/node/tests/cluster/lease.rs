@@ -178,6 +178,22 @@ fn a_shutdown_suspends_the_lease_if_the_other_host_lacks_the_disk() {
 }
 
 #[test]
+fn a_shutdown_that_a_failed_stop_holds_up_does_not_keep_the_lease_suspended() {
+    let mut world = active();
+    let (before, host) = (activation(&world, 1), running_on(&world, "vm1")[0]);
+    report(&mut world, 3 - host, LeaseState::Held, |report| report.own.disk = DiskState::Failed);
+    world.fencing_fails = true;
+    world.agents.fail(host, "vm1", "stop", 1);
+    world.ask(host, Request::Shutdown);
+    world
+        .until("it starts again", |world| matches!(activation(world, 1), Some(LeaseActivation::Starting(_))));
+    (1..=2).for_each(|host| report(&mut world, host, LeaseState::Held, |_| ()));
+    let after = activation(&world, 1);
+    assert!(matches!(after, Some(LeaseActivation::Active(_))) && after != before, "{}", world.story());
+    assert!(world.exits.is_empty());
+}
+
+#[test]
 fn a_host_that_leaves_with_its_vm_suspends_the_lease_only_if_it_lacks_the_disk() {
     for (disk, is_suspended) in [(DiskState::Working, false), (DiskState::Failed, true)] {
         let mut world = active();

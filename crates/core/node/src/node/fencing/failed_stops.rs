@@ -102,6 +102,11 @@ impl Node {
         found
     }
 
+    pub(super) fn has_failed_stop(&self, uname: &str) -> bool {
+        let host = self.replica.host_by_name(uname);
+        self.failed_stops().iter().any(|stop| Some(stop.node) == host)
+    }
+
     /// Marks the blocked stops, so that they stay blocked until they are cleaned up. Otherwise a cleanup on the other hosts, or
     /// the end of the 24 hours, would fence their host.
     pub(crate) fn mark_blocked_stops(&mut self) {

@@ -188,8 +188,11 @@ impl Node {
         };
         match cib.lease_activation() {
             None => Some(LeaseActivation::Starting(number)),
-            Some(LeaseActivation::Suspended) => all(&|record| is_member(record) && !is_leaving(record))
-                .then_some(LeaseActivation::Starting(number)),
+            Some(LeaseActivation::Suspended) => {
+                // A host with a failed stop cannot leave, and may need the lease to be fenced.
+                let stays = |record: &HostRecord| !is_leaving(record) || self.has_failed_stop(&record.uname);
+                all(&|record| is_member(record) && stays(record)).then_some(LeaseActivation::Starting(number))
+            }
             Some(stage) if self.lease_counts() && !self.may_end_lease() => self.stage_after(stage),
             Some(_) if self.would_shutdown_reset_a_host() || self.would_host_change_strand_a_host() => {
                 Some(LeaseActivation::Suspended)
