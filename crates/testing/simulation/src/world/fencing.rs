@@ -227,9 +227,14 @@ impl World {
         self.options.configuration.how != Fencing::Watchdogs || daemon.is_some_and(waits)
     }
 
+    fn is_fence_device(&self, resource: &str) -> bool {
+        let mut nodes = self.hosts.values().filter_map(Host::node);
+        nodes.any(|node| node.replica().cib().fencing_devices().any(|device| device.id() == resource))
+    }
+
     /// Reports a violation for a host that counts as fenced, but has had power throughout. With watchdog fencing, a host is
     /// exempt if it runs nothing or has returned: its watchdog does not fire then, and after a return the result is not used.
-    /// The lease spares a host that has none and runs nothing.
+    /// The lease spares a host that has none and runs nothing but fence devices. Those need no lease: a start only tests them.
     fn check_reported_off(&mut self, fencer: &InFlight, by_lease: bool) {
         let (target, by) = (fencer.start.target, fencer.by);
         let mut running: Vec<String> = Vec::new();
@@ -239,7 +244,8 @@ impl World {
             let back =
                 view.is_some_and(|view| view.members.contains_key(&target)) || !self.still_counts(fencer);
             let open = self.agents.active_on(target).filter(|(_, instance)| !instance.hidden);
-            running.extend(open.map(|(name, _)| name.to_owned()));
+            let names = open.map(|(name, _)| name).filter(|name| !(by_lease && self.is_fence_device(name)));
+            running.extend(names.map(str::to_owned));
             if back && !by_lease || running.is_empty() {
                 return;
             }
