@@ -201,17 +201,6 @@ pub fn kill(identity: &DomainIdentity) -> bool {
     processes(identity).is_ok_and(|all| all.iter().all(|process| process.signal(Signal::KILL).is_ok()))
 }
 
-/// Returns the major version of the QEMU process that runs a domain. After an upgrade it is older than the installed one.
-pub fn major_version(identity: &DomainIdentity, deadline: Deadline) -> Option<u32> {
-    let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
-    let text = crate::program::run(
-        std::process::Command::new(format!("/proc/{pid}/exe")).arg("--version"),
-        deadline,
-    )
-    .ok()?;
-    text.split_once("version ")?.1.split('.').next()?.parse().ok()
-}
-
 /// Whether the kernel is still freeing the memory of a domain's process. libvirtd waits for that, and meanwhile answers no call
 /// about the domain.
 pub fn has_ending_process() -> bool {

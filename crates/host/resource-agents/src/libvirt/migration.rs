@@ -32,11 +32,6 @@ use super::transfer::{self, TransferEnd};
 use super::vm::{VmContext, VmStatus};
 use crate::cluster;
 
-/// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.
-const STREAMS: u32 = 4;
-/// First QEMU major version that gets several connections by default. An older one can crash, with its VM, when a migration with
-/// several encrypted connections breaks.
-const STREAMS_FROM_QEMU: u32 = 9;
 const ABORT_INTERVAL: Duration = Duration::from_millis(200);
 /// Limit of the attempts to resume a copy that has arrived, and the pause between them.
 const RESUME_ATTEMPTS: u32 = 10;
@@ -137,7 +132,7 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     if let Some(running) = &running {
         before_migration(vm, running, target)?;
     }
-    route.streams = streams(vm).filter(|_| route.flags & client::MIGRATE_TLS != 0);
+    route.streams = streams(parameters).filter(|_| route.flags & client::MIGRATE_TLS != 0);
     client.until(vm.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
     if parameters.migration_downtime_ms > 0 && parameters.driver == LibvirtDriver::Qemu {
         client.set_downtime(domain, parameters.migration_downtime_ms)?;
@@ -221,14 +216,10 @@ fn cancel_hindrances(
     Ok(())
 }
 
-/// Returns the number of connections for the memory, or `None` for a single one.
-fn streams(vm: &VmContext) -> Option<u32> {
-    match vm.parameters.migration_streams {
-        0 => qemu::major_version(&vm.identity, vm.soon())
-            .filter(|major| *major >= STREAMS_FROM_QEMU)
-            .map(|_| STREAMS),
-        count => Some(count.into()).filter(|count| *count > 1),
-    }
+/// Returns the number of connections for the memory, or `None` for a single one, which is the default. When a migration with several
+/// encrypted connections breaks, QEMU 7.2 can crash. QEMU 10.0 keeps writing to them, and can hang with its guest.
+fn streams(parameters: &Parameters) -> Option<u32> {
+    Some(parameters.migration_streams.into()).filter(|count| *count > 1)
 }
 
 /// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their

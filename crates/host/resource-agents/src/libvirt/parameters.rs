@@ -83,7 +83,7 @@ const DESCRIPTIONS: [ParameterMetadata; 12] = [
         Some("0"),
         false,
         "Connections for the memory",
-        "0 uses four with QEMU 9 or newer, and one with an older QEMU, which can crash when such a migration breaks. ssh has only one."
+        "0 uses one. Several are faster, but QEMU can crash or hang with its guest when such a migration breaks. ssh has only one."
     ),
     parameter!(
         "assume_shared_storage",
