@@ -14,7 +14,7 @@ use crate::capacity::admit;
 use crate::consent::{AlwaysConsent, Consent, Danger, fencings_after_maintenance, reconfigured};
 use crate::pitfalls::maintenance_warning;
 use crate::rights::refuse_beyond_role;
-use crate::self_fencing::{refuse_short_lease, refuse_unseen_end};
+use crate::self_fencing::refuse_short_lease;
 use crate::timing_limits::check_timings;
 use crate::validity::{count, fault, stays_valid};
 use crate::vms::{disk_warnings, refuse_old_chains};
@@ -377,7 +377,6 @@ fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) 
     let mut warnings = check_timings(before, after)?;
     warnings.extend(maintenance_warning(before, after));
     refuse_short_lease(client, before, after)?;
-    refuse_unseen_end(client, before, after)?;
     admit(client, before, after)?;
     warnings.iter().for_each(|text| consent.warn(text));
     Ok(())

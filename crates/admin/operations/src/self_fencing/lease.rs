@@ -13,8 +13,7 @@ use super::outages::SEPARATE_STORAGE;
 use super::watchdog::{WAIT, last_fencing, raise_wait, set_device_timeout};
 use super::{
     AddDiskLink, ChosenWatchdog, DiscardLeaseDisk, DiskContent, DiskSurvey, FormatLeaseDisk,
-    InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal,
-    refuse_unseen_end, without_device,
+    InspectLeaseDisk, InspectWatchdogs, LeaseFacts, RemoveDiskLink, WatchdogOptions, refusal, without_device,
 };
 use crate::{Cluster, Failure, lease_problems, names, timings_out_of_range};
 
@@ -301,20 +300,16 @@ impl Cluster {
         if !options.force && !bare.is_empty() && cib.counts_on_lease() && !cib.counts_on_watchdog() {
             return Err(last_fencing(&bare));
         }
-        let remove = |cib: &mut Cib| {
-            remove_properties(cib, &[DISK, SECRET]);
-            remove_levels(cib);
-            Ok(())
-        };
-        if !options.is_disk_gone {
-            // A refusal must leave the link in place too.
-            let mut after = cib.clone();
-            remove(&mut after)?;
-            refuse_unseen_end(self.running()?, &cib, &after)?;
-        }
         let here = self.running()?.status()?.host;
         let link = self.call(&here, &RemoveDiskLink {});
-        if options.is_disk_gone { self.record(remove) } else { self.change_unasked(remove) }?;
+        self.change_unasked(|cib| {
+            remove_properties(cib, &[DISK, SECRET]);
+            remove_levels(cib);
+            if options.is_disk_gone {
+                cib.declare_lease_disk_gone();
+            }
+            Ok::<_, Failure>(())
+        })?;
         Ok(link.err().map(|error| error.to_string()))
     }
 

@@ -9,6 +9,8 @@ pub const LEASE_AGENT: &str = "fence_hafen_lease";
 
 /// The generated property with the [`LeaseActivation`].
 const ACTIVATION: &str = "have-lease";
+/// The value of [`ACTIVATION`] in a change whose author states that no host can reach the disk again.
+const DISK_IS_GONE: &str = "disk-is-gone";
 
 /// How far the coordinator has switched a configured lease on. The number is random, and new each time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +84,19 @@ impl Cib {
             Some(LeaseActivation::Suspended) => "suspended".to_owned(),
         };
         self.set_property(ACTIVATION, &value);
+    }
+
+    /// States that no host can reach the lease disk again. That counts for this change only: [`Self::keep_lease_activation`]
+    /// removes the statement.
+    pub fn declare_lease_disk_gone(&mut self) {
+        self.set_property(ACTIVATION, DISK_IS_GONE);
+    }
+
+    /// Whether this edited configuration ends a lease that counted `before`, although hosts may still reach its disk.
+    pub fn ends_reachable_lease(&self, before: &Cib) -> bool {
+        before.counts_on_lease()
+            && before.lease_identity() != self.lease_identity()
+            && self.configured_property(ACTIVATION) != Some(DISK_IS_GONE)
     }
 
     /// Gives an edited configuration the activation of the one `before` it, or none if the lease disk differs. An undo or an older

@@ -1,6 +1,7 @@
 //! The node's decisions about the lease on a shared disk, with scripted reports of the executors.
 
 mod doubts;
+mod ending;
 mod race;
 mod survival;
 
@@ -326,11 +327,6 @@ fn a_host_that_proceeds_alone_ends_the_lease_only_if_its_slot_can_say_so() {
         world.ask(2, Request::ProceedWithout { host: "host1".into(), origin: "a test".into() });
         world.pass(60_000);
         assert_eq!(is_free(&world), disk == DiskState::Working, "{}", world.story());
-
-        let edits = vec![Edit::Delete { id: "o2".into(), missing_ok: false }];
-        world
-            .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".into(), written: None });
-        world.until("the lease disk is removed", |world| order(world, 2).setup == Setup::Off);
     }
 }
 

@@ -17,6 +17,7 @@
 //! signal HOST WORD...          kill -9 the processes of HOST whose command line holds the words
 //! hafen WORD...                a command as a user gives it (a file of the scenario's folder may be named)
 //! refused WORD...              such a command, which must be refused with a reason and an exit status of its own
+//! refused-with TEXT WORD...    the same, with TEXT in the reason
 //! fill HOST | free HOST        the disk of a host
 //! wait-event KIND SUBJECT      wait for such an event after the note
 //! same-boot VM                 since the note (`all`: each)       other-boot VM    it was restarted

@@ -194,7 +194,8 @@ impl Player<'_> {
                 Err(error) => Err(error.to_string()),
             },
             ["hafen", arguments @ ..] => self.hafen(arguments),
-            ["refused", arguments @ ..] => self.refused(arguments),
+            ["refused", arguments @ ..] => self.refused("", arguments),
+            ["refused-with", word, arguments @ ..] => self.refused(word, arguments),
             ["fill", host] => self.lab.fill_disk(host).map(drop).map_err(system),
             ["free", host] => self.lab.free_disk(host).map_err(system),
             ["wait-event", kind, subject] => self.wait_event(kind, subject),
@@ -276,12 +277,12 @@ impl Player<'_> {
         Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim()))
     }
 
-    /// Runs `hafen` and checks that it refuses the command with a message and an exit status from `sysexits.h`.
-    fn refused(&mut self, arguments: &[&str]) -> Result<(), String> {
+    /// Runs `hafen` and checks that it refuses the command with an exit status from `sysexits.h`, and a message that has `word`.
+    fn refused(&mut self, word: &str, arguments: &[&str]) -> Result<(), String> {
         let output = self.run_hafen(arguments)?;
         let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         match output.status.code() {
-            Some(64..=78) if !stderr.is_empty() && !stderr.contains("panicked") => {
+            Some(64..=78) if !stderr.is_empty() && stderr.contains(word) && !stderr.contains("panicked") => {
                 self.found(format!("refused: {}", stderr.lines().next().unwrap_or_default()));
                 Ok(())
             }

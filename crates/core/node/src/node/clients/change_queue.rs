@@ -212,6 +212,7 @@ impl Node {
         if let Some(user) = restricted {
             acl::allowed(&before, &next, user).map_err(|denied| Failure::from(&denied))?;
         }
+        self.refuse_unseen_lease_end(&before, &next)?;
         next.keep_lease_activation(&before);
         chain_guard::enforce(&before, &mut next)
             .map_err(|old| Failure::invalid(old.to_string(), &old.hint()))?;

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use hafen_api::ProofLevel;
 use hafen_api::lease::{DiskState, HostLease, LeaseState, Timings};
+use hafen_api::{Failure, ProofLevel};
+use hafen_cib::Cib;
 use hafen_cib::views::LeaseActivation;
 use hafen_operation_name::OperationName;
 use hafen_protocol::HostId;
@@ -220,9 +221,35 @@ impl Node {
     /// Whether the members may end a lease that counts. A minority may only if its slots can say so: the other hosts could boot
     /// out of its reach, and would take silent slots as proof.
     pub(super) fn may_end_lease(&self) -> bool {
-        let mut members = self.replica.hosts.values().filter(|record| is_member(record));
-        self.majority_is_here()
-            || members.all(|record| self.lease_of(record).is_some_and(|lease| lease.can_mark_slot()))
+        self.majority_is_here() || self.members_that_cannot_mark().next().is_none()
+    }
+
+    fn members_that_cannot_mark(&self) -> impl Iterator<Item = &HostRecord> {
+        let can_mark = |record: &HostRecord| self.lease_of(record).is_some_and(|lease| lease.can_mark_slot());
+        self.replica.hosts.values().filter(move |record| is_member(record) && !can_mark(record))
+    }
+
+    /// Refuses a user's change that ends the lease against [`Self::may_end_lease`].
+    pub(crate) fn refuse_unseen_lease_end(&self, before: &Cib, after: &Cib) -> Result<(), Failure> {
+        if !after.ends_reachable_lease(before) || self.may_end_lease() {
+            return Ok(());
+        }
+        let diskless: Vec<&str> = self.members_that_cannot_mark().map(|record| &*record.uname).collect();
+        let is_absent = |host: &&HostId| !self.replica.hosts.get(host).is_some_and(is_member);
+        let absent = self.replica.configured.keys().filter(is_absent).map(|host| self.replica.uname(*host));
+        let absent = absent.collect::<Vec<_>>().join(", ");
+        Err(Failure::invalid(
+            format!(
+                "this change ends the lease, but {} cannot reach {} to record that. {absent} could boot with the disk and \
+                 without the cluster network, and start the same VMs",
+                diskless.join(", "),
+                before.lease_disk().unwrap_or_default()
+            ),
+            &format!(
+                "repair the paths to the disk, or start {absent}. If no host can reach the disk again, run \
+                 `hafen fence remove disk --force --disk-is-gone`"
+            ),
+        ))
     }
 
     /// Whether a host has a lease, and only its peers renew it.
