@@ -64,6 +64,9 @@ pub const ERROR_MIGRATE_UNSAFE: u32 = 81;
 /// The protocol's limit of disk errors in one reply.
 const DISK_ERRORS_MAXIMUM: u32 = 256;
 const DISK_NO_SPACE: u32 = 2;
+/// Codes of `virDomainState` and `virDomainPausedReason`.
+const PAUSED_WITHOUT_REASON: (u32, u32) = (3, 0);
+const PAUSED_BY_IO_ERROR: (u32, u32) = (3, 5);
 const POLKIT: u32 = 2;
 const START_PAUSED: u32 = 1;
 const METADATA_ELEMENT: u32 = 2;
@@ -183,7 +186,15 @@ impl Client {
     /// Returns libvirt's codes for the state and its reason, or `None` if the domain is gone.
     pub fn state(&mut self, domain: &Domain) -> Result<Option<(u32, u32)>, CallError> {
         let reply = unless(self.0.call(GET_STATE, domain.arguments().number(0)), &[ERROR_NO_DOMAIN])?;
-        reply.map(|mut reply| Ok((reply.number()?, reply.number()?))).transpose()
+        let Some(mut reply) = reply else { return Ok(None) };
+        let state = (reply.number()?, reply.number()?);
+        // QEMU 10.0 reports at most one I/O error a second. So libvirt knows no reason if a resumed VM is paused again at once.
+        let is_io_error = state == PAUSED_WITHOUT_REASON
+            && match self.disk_errors(domain) {
+                Err(CallError::Refused { .. }) => false,
+                errors => errors.map(|(full, has_other)| !full.is_empty() || has_other)?,
+            };
+        Ok(Some(if is_io_error { PAUSED_BY_IO_ERROR } else { state }))
     }
 
     pub fn all(&mut self) -> Result<Vec<Domain>, CallError> {

@@ -43,6 +43,8 @@ pub(crate) fn waits_for_space() -> Option<()> {
     let has_failures = |words: &str| fixture.status("host2").failures.concat().contains(words);
     until("the status names the cause", || has_failures("storage is full"));
     until("it is shown as paused", || fixture.run("host2", "hafen vm list").contains("paused"));
+    // QEMU 10.0 does not report the second error within a second. Then libvirt knows no reason for the pause.
+    fixture.run("host1", "for _ in 1 2 3; do virsh resume vm1; sleep 0.2; done");
     fixture.run("host1", "rm /run/small/filler");
     let has_written = format!("cmp -n 512 -i 0:{} {DISK} {DISK}", 31 * 512);
     until("the write succeeds", || fixture.try_run("host1", &has_written).ends_with("exit 0"));
