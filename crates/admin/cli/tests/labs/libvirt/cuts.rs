@@ -195,6 +195,11 @@ impl<'a> Run<'a> {
         let rewinds_to =
             matches!(operation, Operation::Revert | Operation::Restore).then(|| writer.frozen_at());
         let (boots, since_ms, host, other) = (writer.boots(), wall_ms(), writer.host(), writer.other());
+        if rewinds_to.is_some() {
+            // The VM must start again where the relay is.
+            let home = format!("<rsc_location id='home' rsc='vm1' node='{host}' score='1'/>");
+            writer.run(host, &format!("hafen cibadmin -M -c -o constraints -X \"{home}\""));
+        }
         let relay = Relay::insert(writer, host);
         writer.run(host, &format!("hafen {command} --detach"));
         let task = writer.task_since(other, since_ms);
