@@ -126,6 +126,26 @@ fn words_on(failure: &FailedOperation, hosts: &str) -> (String, String) {
         0 => format!("{} ({})", exit_status(failure.rc), failure.rc),
         status => execution_status(status).to_owned(),
     };
-    let reason = if failure.reason.is_empty() { String::new() } else { format!(": {}", failure.reason) };
-    (format!("{task} of {} on {hosts}", failure.resource), format!("{how}{reason}"))
+    (format!("{task} of {} on {hosts}", failure.resource), with_reason(&how, &failure.reason))
+}
+
+/// Appends the reason to a result. A reason that begins with the result does not repeat it.
+fn with_reason(result: &str, reason: &str) -> String {
+    match reason.split_at_checked(result.len()) {
+        Some((start, rest)) if start.eq_ignore_ascii_case(result) => format!("{result}{rest}"),
+        _ if reason.is_empty() => result.to_owned(),
+        _ => format!("{result}: {reason}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_does_not_repeat_the_result() {
+        assert_eq!(with_reason("Timed out", "timed out after 700 ms"), "Timed out after 700 ms");
+        assert_eq!(with_reason("Timed out", "nobody answered"), "Timed out: nobody answered");
+        assert_eq!(with_reason("Timed out", ""), "Timed out");
+    }
 }
