@@ -31,6 +31,7 @@ mod selftest;
 mod snapshots;
 mod soak;
 mod storage;
+mod streams;
 mod templates;
 mod writer;
 
@@ -482,8 +483,8 @@ fn full_no_guest_migrates_to_a_lesser_cpu() {
 }
 
 #[test]
-fn full_a_migration_takes_several_streams_and_its_own_network() {
-    hosts::a_migration_takes_several_streams_and_its_own_network();
+fn full_a_migration_takes_its_own_network() {
+    hosts::a_migration_takes_its_own_network();
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use hafen_cib::{Document, Element};
@@ -146,7 +147,7 @@ pub fn processes(identity: &DomainIdentity) -> io::Result<Vec<PidFd>> {
 }
 
 /// Returns the id of the domain's process, as libvirtd has recorded it.
-pub(crate) fn pid(identity: &DomainIdentity) -> Option<u32> {
+pub fn pid(identity: &DomainIdentity) -> Option<u32> {
     Status::of(identity)?.0.root().attribute("pid")?.parse().ok()
 }
 
@@ -199,6 +200,13 @@ pub fn end(processes: &[PidFd], deadline: Deadline) -> io::Result<()> {
 /// Sends SIGKILL to the domain's processes, after which they run no more instructions. Returns whether all got it.
 pub fn kill(identity: &DomainIdentity) -> bool {
     processes(identity).is_ok_and(|all| all.iter().all(|process| process.signal(Signal::KILL).is_ok()))
+}
+
+/// Returns the major version of a QEMU process. After an upgrade it is older than the installed one.
+pub fn major_version(pid: u32, deadline: Deadline) -> Option<u32> {
+    let text =
+        crate::program::run(Command::new(format!("/proc/{pid}/exe")).arg("--version"), deadline).ok()?;
+    text.split_once("version ")?.1.split('.').next()?.parse().ok()
 }
 
 /// Whether the kernel is still freeing the memory of a domain's process. libvirtd waits for that, and meanwhile answers no call

@@ -28,6 +28,7 @@ use super::nvram::Nvram;
 use super::parameters::Parameters;
 use super::preparation::{Departure, after_leaving, before_migration};
 use super::settle::{cancel_chain_job, must_know_overlays, settle_disks};
+use super::streams::Streams;
 use super::transfer::{self, TransferEnd};
 use super::vm::{VmContext, VmStatus};
 use crate::cluster;
@@ -132,12 +133,13 @@ pub(super) fn migrate_to(vm: &VmContext) -> Result<(), AgentError> {
     if let Some(running) = &running {
         before_migration(vm, running, target)?;
     }
-    route.streams = streams(parameters).filter(|_| route.flags & client::MIGRATE_TLS != 0);
+    let streams = (route.flags & client::MIGRATE_TLS != 0).then(|| Streams::plan(vm)).flatten();
+    route.streams = streams.as_ref().map(Streams::count);
     client.until(vm.soon()).set_metadata(domain, Some(&MigrationMark::xml(is_suspended)))?;
     if parameters.migration_downtime_ms > 0 && parameters.driver == LibvirtDriver::Qemu {
         client.set_downtime(domain, parameters.migration_downtime_ms)?;
     }
-    if transfer::run(vm, domain, route)? == TransferEnd::Returned
+    if transfer::run(vm, domain, route, streams)? == TransferEnd::Returned
         && client
             .until(vm.soon())
             .state(domain)?
@@ -214,12 +216,6 @@ fn cancel_hindrances(
         eprintln!("WARNING: this host shuts down, so libvirt forgets the snapshot {name}. Its data stays");
     }
     Ok(())
-}
-
-/// Returns the number of connections for the memory, or `None` for a single one, which is the default. When a migration with several
-/// encrypted connections breaks, QEMU 7.2 can crash. QEMU 10.0 keeps writing to them, and can hang with its guest.
-fn streams(parameters: &Parameters) -> Option<u32> {
-    Some(parameters.migration_streams.into()).filter(|count| *count > 1)
 }
 
 /// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their

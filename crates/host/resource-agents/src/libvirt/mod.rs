@@ -10,6 +10,7 @@ pub(crate) mod parameters;
 mod preparation;
 pub(crate) mod quick;
 mod settle;
+mod streams;
 mod transfer;
 mod vm;
 

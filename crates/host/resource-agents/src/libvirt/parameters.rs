@@ -83,7 +83,7 @@ const DESCRIPTIONS: [ParameterMetadata; 12] = [
         Some("0"),
         false,
         "Connections for the memory",
-        "0 uses one. Several are faster, but QEMU can crash or hang with its guest when such a migration breaks. ssh has only one."
+        "0 uses one. Each is encrypted by a core of its own. With ssh, or QEMU before version 9, there is always one."
     ),
     parameter!(
         "assume_shared_storage",

@@ -10,6 +10,7 @@ use hafen_hypervisor::libvirt::wire::CallError;
 use hafen_hypervisor::libvirt::{LibvirtDriver, qemu};
 use hafen_hypervisor::outcome::AgentError;
 
+use super::streams::Streams;
 use super::vm::VmContext;
 
 /// A transfer that sends nothing for this long has failed.
@@ -83,7 +84,12 @@ pub(super) enum TransferEnd {
 }
 
 /// Migrates on one connection, and watches the progress on another.
-pub(super) fn run(vm: &VmContext, domain: &Domain, route: Route) -> Result<TransferEnd, AgentError> {
+pub(super) fn run(
+    vm: &VmContext,
+    domain: &Domain,
+    route: Route,
+    mut streams: Option<Streams>,
+) -> Result<TransferEnd, AgentError> {
     let is_xen = vm.parameters.driver == LibvirtDriver::Xen;
     let deadline = if is_xen { vm.deadline.at_most(XEN_LIMIT) } else { vm.deadline };
     let ((done, result), mut sender, sent) = (mpsc::channel(), vm.connect(vm.soon())?, domain.clone());
@@ -93,6 +99,7 @@ pub(super) fn run(vm: &VmContext, domain: &Domain, route: Route) -> Result<Trans
     let (began, mut asked_at, mut progress, mut watcher) =
         (Instant::now(), Instant::now(), Progress::default(), None::<Client>);
     loop {
+        streams.take_if(|streams| streams.set_timeouts());
         let reason = match result.recv_timeout(HAND_OVER_INTERVAL) {
             Ok(Ok(())) => return Ok(TransferEnd::Returned),
             Ok(Err(error)) => Some(explain(vm, error, &progress)),

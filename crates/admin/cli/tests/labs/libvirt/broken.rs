@@ -12,9 +12,13 @@ use crate::fixture::{Fixture, until};
 const AGENT: [&str; 2] = ["libvirt", "migrate_to"];
 const LIBVIRTD: [&str; 1] = ["libvirtd"];
 
-/// Starts a migration of vm1 to host2 that is too slow to finish.
 fn in_transfer() -> Option<Fixture> {
-    let fixture = Fixture::with_guest("migration_speed=1")?;
+    in_transfer_with("")
+}
+
+/// Starts a migration of vm1 to host2 that is too slow to finish.
+pub(super) fn in_transfer_with(parameters: &str) -> Option<Fixture> {
+    let fixture = Fixture::with_guest(&format!("migration_speed=1 {parameters}"))?;
     // Extend the keepalive, so that even under load the migration reaches the hand-over before the source gives up on the target.
     fixture.run("host1", "sed -i 's/^keepalive_count.*/keepalive_count = 9/' /etc/libvirt/qemu.conf");
     fixture.run("host1", "lab-service restart libvirtd");
@@ -27,7 +31,7 @@ fn in_transfer() -> Option<Fixture> {
     Some(fixture)
 }
 
-fn speed_up(fixture: &Fixture) {
+pub(super) fn speed_up(fixture: &Fixture) {
     fixture.run("host1", "virsh migrate-setspeed vm1 1000 && (virsh migrate-setmaxdowntime vm1 5000 || :)");
 }
 
@@ -44,7 +48,7 @@ fn in_hand_over() -> Option<Fixture> {
 
 /// Asserts that the VM keeps running on host1 without a reboot, and that the status reports the failure.
 #[track_caller]
-fn stays(fixture: &Fixture, fencings: usize) {
+pub(super) fn stays(fixture: &Fixture, fencings: usize) {
     until("the failure is shown", || {
         fixture.status("host1").failures.concat().contains("The VM stays on host1")
     });

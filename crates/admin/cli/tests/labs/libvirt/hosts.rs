@@ -170,8 +170,8 @@ pub(crate) fn a_key_is_pressed_for_the_cd_of_windows() -> Option<()> {
     Some(())
 }
 
-pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<()> {
-    let fixture = Fixture::with_guest("migration_streams=2 migration_speed=8")?;
+pub(crate) fn a_migration_takes_its_own_network() -> Option<()> {
+    let fixture = Fixture::with_guest("migration_streams=2")?;
     let files = |n| {
         format!(
             "printf 'auto eth0 eth1\\niface eth0 inet static\\n address 10.77.0.{n}/24\\niface eth1 inet static\\n address 10.77.1.{n}/24\\n' >/etc/network/interfaces"
@@ -183,10 +183,6 @@ pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<
     fixture
         .run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
     fixture.run("host1", "hafen crm -F resource move vm1 host2");
-    // Expect three connections to QEMU's first migration port: one is for control.
-    until("two streams run", || {
-        fixture.run("host2", "ss -Htn state established sport = :49152 | wc -l") == "3"
-    });
     fixture.runs_on("host2", 1);
     let [first, second] = ["eth0", "eth1"].map(|card| {
         let line = fixture.run("host2", &format!("sed -n 's/^ *{card}: *//p' /proc/net/dev"));
