@@ -195,11 +195,6 @@ impl<'a> Run<'a> {
         let rewinds_to =
             matches!(operation, Operation::Revert | Operation::Restore).then(|| writer.frozen_at());
         let (boots, since_ms, host, other) = (writer.boots(), wall_ms(), writer.host(), writer.other());
-        if rewinds_to.is_some() {
-            // The VM must start again where the relay is.
-            let home = format!("<rsc_location id='home' rsc='vm1' node='{host}' score='1'/>");
-            writer.run(host, &format!("hafen cibadmin -M -c -o constraints -X \"{home}\""));
-        }
         let relay = Relay::insert(writer, host);
         writer.run(host, &format!("hafen {command} --detach"));
         let task = writer.task_since(other, since_ms);
@@ -302,7 +297,9 @@ fn walk(writer: &Writer, operation: Operation) -> Vec<String> {
         let is_repeated = point.starts_with("before")
             && previous.as_ref().is_some_and(|then| *then == writer.fingerprint(run.host));
         previous = point.starts_with("after").then(|| writer.fingerprint(run.host));
-        points.extend((!is_repeated).then(|| point.to_owned()));
+        // A revert or a restore only asks for the VM's start. The agent's resume can come after the task, or on another host.
+        let is_start = run.rewinds_to.is_some() && point.contains("resume");
+        points.extend((!is_repeated && !is_start).then(|| point.to_owned()));
         true
     });
     run.verify(None);
