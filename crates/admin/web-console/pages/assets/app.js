@@ -1,1 +1,1 @@
-import{Lr as e,t}from"./frame.js";e(t,{target:document.body});
+import{Rr as e,t}from"./frame.js";e(t,{target:document.body});
