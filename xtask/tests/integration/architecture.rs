@@ -127,6 +127,22 @@ fn a_plain_build_has_no_mutants_and_no_test_doubles() {
 }
 
 #[test]
+fn the_programs_and_the_tests_share_one_build_of_each_library() {
+    let libraries = |edges| {
+        cargo(&["tree", "--workspace", "--edges", edges, "--prefix", "none", "--format", "{p} {f}"])
+            .replace(" (*)", "")
+    };
+    let (programs, tests) = (libraries("no-dev"), libraries("normal,build,dev"));
+    let shared: BTreeSet<&str> = tests.lines().collect();
+    for library in programs.lines() {
+        assert!(
+            shared.contains(library),
+            "the tests add features to {library}: turn them on in xtask/Cargo.toml"
+        );
+    }
+}
+
+#[test]
 fn the_map_names_every_crate_and_only_files_that_exist() {
     let map = std::fs::read_to_string(root().join("ARCHITECTURE.md")).expect("the map");
     for name in folders().keys().filter_map(|name| name.strip_prefix("hafen-")) {

@@ -32,7 +32,7 @@ fn what_keeps(path: &Path) -> Option<String> {
 
 /// Returns the current local time in the [`CTIME`] format.
 pub fn written_now() -> String {
-    jiff::Zoned::now().strftime(CTIME).to_string()
+    jiff::ZonedDateTime::now().strftime(CTIME).to_string()
 }
 
 /// A connection to one daemon. Requests are sequential, and the timeout applies to each.

@@ -48,7 +48,7 @@ pub fn run(
 ) -> io::Result<()> {
     hafen_client::report_waits(false);
     let feed = Daemon { connect: Box::new(connect), failure_text, cluster: None, seen: None };
-    let view = ViewSettings { offset_seconds: jiff::Zoned::now().offset().seconds(), ..view };
+    let view = ViewSettings { offset_seconds: jiff::ZonedDateTime::now().offset().seconds(), ..view };
     // The UI previews and confirms its actions itself, so the guard must not ask.
     let _asks = guard::install_settings(GuardSettings { yes: true, ..GuardSettings::default() });
     hafen_tui::run(Box::new(feed), view, interval)

@@ -251,7 +251,8 @@ impl Screen {
     fn worded_time(&self, wall_ms: u64, form: &str) -> String {
         let zone = Offset::from_seconds(self.view.offset_seconds).unwrap_or(Offset::UTC);
         let moment = i64::try_from(wall_ms).ok().and_then(|at| Timestamp::from_millisecond(at).ok());
-        let words = moment.map(|moment| moment.to_zoned(TimeZone::fixed(zone)).strftime(form).to_string());
+        let words =
+            moment.map(|moment| moment.to_zoned_datetime(TimeZone::fixed(zone)).strftime(form).to_string());
         words.unwrap_or_else(|| "?".to_owned())
     }
 }

@@ -335,7 +335,7 @@ fn acceptor(certificate: &str, key: &str) -> Result<(TlsAcceptor, String), Conso
     let digest = ring::digest::digest(&ring::digest::SHA256, first);
     let begin: Vec<String> = digest.as_ref().iter().take(4).map(|byte| format!("{byte:02X}")).collect();
     let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|error| unusable(&error))?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = hafen_peer::tls::provider();
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.map_err(|error| unusable(&error))?.with_no_client_auth();
     let mut config = config.with_single_cert(chain, key).map_err(|error| unusable(&error))?;

@@ -169,7 +169,7 @@ fn destination(given: &ParsedArgs) -> Result<PathBuf, Failed> {
         None => {
             let now = i64::try_from(output::now()).unwrap_or_default();
             let moment = jiff::Timestamp::from_second(now).map_err(|error| wrong(error.to_string()))?;
-            format!("pcmk-{}", moment.to_zoned(TimeZone::system()).strftime("%a-%d-%b-%Y"))
+            format!("pcmk-{}", moment.to_zoned_datetime(TimeZone::system()).strftime("%a-%d-%b-%Y"))
         }
     };
     if name.trim_end_matches('/').is_empty() {
@@ -272,7 +272,7 @@ pub(super) fn moment(text: &str, now: i64) -> Result<i64, Failed> {
         return seconds.parse().map_err(|_| none());
     }
     let zone = TimeZone::system();
-    let today = jiff::Timestamp::from_second(now).map_err(|_| none())?.to_zoned(zone.clone()).date();
+    let today = jiff::Timestamp::from_second(now).map_err(|_| none())?.to_zoned_datetime(zone.clone()).date();
     let (mut date, mut time) = (today, Time::midnight());
     let mut parts = text.split([' ', 'T']).filter(|part| !part.is_empty()).peekable();
     if parts.peek().is_none() {
@@ -295,7 +295,7 @@ pub(super) fn moment(text: &str, now: i64) -> Result<i64, Failed> {
             _ => return Err(none()),
         }
     }
-    let zoned = date.to_datetime(time).to_zoned(zone).map_err(|_| none())?;
+    let zoned = date.to_datetime(time).to_zoned_datetime(zone).map_err(|_| none())?;
     Ok(zoned.timestamp().as_second())
 }
 

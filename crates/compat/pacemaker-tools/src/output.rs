@@ -309,7 +309,7 @@ pub(super) fn within(name: &str, xml: &str) -> String {
 
 /// Formats a time as the C library's `ctime` does, in local time.
 pub(super) fn date(seconds: i64) -> Option<String> {
-    let moment = jiff::Timestamp::from_second(seconds).ok()?.to_zoned(jiff::tz::TimeZone::system());
+    let moment = jiff::Timestamp::from_second(seconds).ok()?.to_zoned_datetime(jiff::tz::TimeZone::system());
     Some(moment.strftime(CTIME).to_string())
 }
 

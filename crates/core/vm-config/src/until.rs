@@ -44,7 +44,7 @@ fn parse_date(text: &str) -> Option<i64> {
         return Some(timestamp.as_second());
     }
     let date: DateTime = text.parse().ok()?;
-    Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp().as_second())
+    Some(date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp().as_second())
 }
 
 /// Parses a duration in ISO 8601 (`P1D`, `PT1H`) or short form (`90m`, `1h 30m`), and adds it to `now`. Months and years follow
@@ -54,7 +54,7 @@ fn parse_duration(text: &str, now: i64) -> Option<i64> {
         return None;
     }
     if let Ok(span) = text.parse::<Span>() {
-        let begin = Timestamp::from_second(now).ok()?.to_zoned(TimeZone::UTC);
+        let begin = Timestamp::from_second(now).ok()?.to_zoned_datetime(TimeZone::UTC);
         return Some(begin.checked_add(span).ok()?.timestamp().as_second());
     }
     let duration: SignedDuration = text.parse().ok()?;

@@ -126,7 +126,7 @@ impl VmDefinition {
     ) -> Result<Self, String> {
         let (kept, left) = if has_switched { (&job.to, &job.from) } else { (&job.from, &job.to) };
         let mirror = parse(&job.mirror)?;
-        let source = Some(mirror.root()).filter(|_| has_switched);
+        let source = has_switched.then_some(mirror.root());
         // The disk has another name here if it waits for another bus.
         let disk = self.disks.iter().find(|disk| disk.source == job.from && disk.is_exclusive());
         self.with_disk_settled(disk.map_or(&job.target, |disk| &disk.target), source, |log| {

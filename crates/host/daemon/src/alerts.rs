@@ -114,7 +114,7 @@ fn formatted(moment: Timestamp, format: &str) -> String {
             (Some(letter), _) => {
                 let end = digits + letter.len_utf8();
                 let directive = format!("%{}", &rest[..end]);
-                let zoned = moment.to_zoned(TimeZone::system());
+                let zoned = moment.to_zoned_datetime(TimeZone::system());
                 text += &jiff::fmt::strtime::format(&directive, &zoned).unwrap_or(directive);
                 rest = &rest[end..];
             }

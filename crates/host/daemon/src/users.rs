@@ -31,7 +31,7 @@ impl Peer {
 
     /// Returns the UID if quotas apply to the user.
     pub(crate) fn limited(self) -> Option<u32> {
-        Some(self.uid).filter(|_| !self.is_root())
+        (!self.is_root()).then_some(self.uid)
     }
 
     /// Looks up the user and the current groups. `None` if no ACL applies: for root, `hacluster` and the user that runs the

@@ -28,7 +28,7 @@ fn client(paths: &Paths) -> Result<ClientConfig, Box<dyn Error>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(certificates(LIBVIRT.authority)?);
     let key = pki::private_key(&disk::read(&paths.at(LIBVIRT.keys[1]))?, LIBVIRT.keys[1])?;
-    Ok(ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    Ok(ClientConfig::builder_with_provider(hafen_peer::tls::provider())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_client_auth_cert(certificates(LIBVIRT.certificates[1])?, key)?)

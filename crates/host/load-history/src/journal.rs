@@ -19,7 +19,7 @@ fn encode(sample: &Sample) -> Vec<u8> {
     seal(fields, RECORD_BYTES)
 }
 
-fn decode(record: &[u8]) -> Option<Sample> {
+fn decode(record: &[u8; RECORD_BYTES]) -> Option<Sample> {
     let mut fields = Fields::of(record)?;
     let (series, at) = (SeriesId(u64::from_le_bytes(fields.take()?)), u32::from_le_bytes(fields.take()?));
     let mut values = [None; METRICS];
@@ -59,6 +59,8 @@ pub(crate) fn read(path: &Path, series: Option<SeriesId>) -> Vec<Sample> {
     let mut bytes = Vec::new();
     // After an error, the bytes that were read still count.
     let _ = File::open(path).and_then(|file| file.take(BYTES_MAXIMUM).read_to_end(&mut bytes));
-    let is_wanted = |record: &&[u8]| series.is_none_or(|series| record.starts_with(&series.0.to_le_bytes()));
-    bytes.chunks_exact(RECORD_BYTES).filter(is_wanted).filter_map(decode).collect()
+    let is_wanted = |record: &&[u8; RECORD_BYTES]| {
+        series.is_none_or(|series| record.starts_with(&series.0.to_le_bytes()))
+    };
+    bytes.as_chunks().0.iter().filter(is_wanted).filter_map(decode).collect()
 }

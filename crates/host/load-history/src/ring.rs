@@ -63,7 +63,7 @@ fn encode_row(row: &Row) -> Vec<u8> {
     seal(fields, RECORD_BYTES)
 }
 
-fn decode_row(record: &[u8]) -> Option<Row> {
+fn decode_row(record: &[u8; RECORD_BYTES]) -> Option<Row> {
     let mut fields = Fields::of(record)?;
     let mut row = Row { at: u32::from_le_bytes(fields.take()?), cells: [None; METRICS] };
     for cell in &mut row.cells {
@@ -132,6 +132,6 @@ impl Ring {
     pub(crate) fn rows(&self, span: Span) -> io::Result<Vec<Row>> {
         let mut bytes = vec![0; span.rows() as usize * RECORD_BYTES];
         self.file.read_exact_at(&mut bytes, offset(span, 0))?;
-        Ok(bytes.chunks_exact(RECORD_BYTES).filter_map(decode_row).collect())
+        Ok(bytes.as_chunks().0.iter().filter_map(decode_row).collect())
     }
 }

@@ -250,6 +250,7 @@ pub fn unusable(error: impl std::fmt::Display) -> HostError {
     )
 }
 
+#[expect(deprecated, reason = "rustls objects only that ring has no post-quantum key exchange")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

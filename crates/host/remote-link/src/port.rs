@@ -139,7 +139,7 @@ fn server(folder: &Path) -> Result<Arc<ServerConfig>, HostError> {
 
 async fn accept(listener: TcpListener, folder: PathBuf, calls: mpsc::Sender<(Call, Caller)>) {
     let slots = ConnectionSlots::new(LIMITS);
-    for number in 1.. {
+    for number in 1..=u64::MAX {
         let Ok((socket, from)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
@@ -160,7 +160,7 @@ async fn accept(listener: TcpListener, folder: PathBuf, calls: mpsc::Sender<(Cal
 }
 
 async fn accept_locally(listener: UnixListener, calls: mpsc::Sender<(Call, Caller)>) {
-    for number in 1.. {
+    for number in 1..=u64::MAX {
         let Ok((socket, _)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;

@@ -155,7 +155,7 @@ impl Services {
                     &["--no-block", "start", "--job-mode=replace-irreversibly", "poweroff.target"],
                     SERVICE_TIMEOUT,
                 )?;
-                Some(output.text).filter(|_| !output.status.success())
+                (!output.status.success()).then_some(output.text)
             }
             _ => Some("systemd does not run".to_owned()),
         };

@@ -10,7 +10,7 @@ use hafen_agent_runner::{AgentClass, AgentName, AgentPaths, Agents, Invocation, 
 use zbus::connection::Builder;
 use zbus::fdo;
 use zbus::object_server::SignalEmitter;
-use zbus::zvariant::{ObjectPath, OwnedObjectPath};
+use zbus::{ObjectPath, OwnedObjectPath};
 
 /// Duration of a job of the fake systemd.
 const JOB: Duration = Duration::from_millis(300);
@@ -268,11 +268,8 @@ async fn run(agents: &Agents, agent: &str, task: &str) -> Outcome {
 async fn systemd(bus: &Bus) -> (zbus::Connection, Shared) {
     let shared = Shared::default();
     let connection = Builder::address(bus.address().as_str())
-        .expect("an address")
         .name("org.freedesktop.systemd1")
-        .expect("a name")
         .serve_at("/org/freedesktop/systemd1", Manager(shared.clone(), bus.units()))
-        .expect("a path")
         .build()
         .await
         .expect("a systemd");

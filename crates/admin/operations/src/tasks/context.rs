@@ -75,7 +75,7 @@ impl TaskContext {
             user.into_iter().for_each(|user| client.act_as(user));
             Ok::<_, Failure>(Cluster::of_daemon(client).by(turn.origin.clone()))
         };
-        let user = Some(turn.user.as_str()).filter(|_| !turn.as_root);
+        let user = (!turn.as_root).then_some(turn.user.as_str());
         let root = user.map(|_| connect(None)).transpose()?;
         Ok(Self { root, stop, ..Self::new(turn, host, connect(user)?, Box::new(send)) })
     }

@@ -43,7 +43,7 @@ impl PreparedChange {
             if !old.starts_with('/') {
                 return refuse(format!("{old} cannot be copied: it is not given as a file or device"));
             }
-            let beside = Some(folder_of(old)).filter(|_| !old.starts_with("/dev/"));
+            let beside = (!old.starts_with("/dev/")).then_some(folder_of(old));
             let mut path = match pool_of_volume(&self.base, old).filter(|_| !has_place) {
                 Some(pool) => self.path_in_pool(&pool, &file)?,
                 None => self.new_path(storage, beside, &file)?,

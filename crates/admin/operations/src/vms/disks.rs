@@ -280,7 +280,7 @@ impl NewDisks {
             // A writer in standby has stopped its pools.
             Err(failure) if is_silent(&failure) || call.disk.is_volume && !failure.is_transient() => {
                 // Only the writer can tell whether a replicated volume is the task's.
-                let home = Some(&self.host).filter(|_| !call.disk.path.starts_with("/dev/hafen/"));
+                let home = (!call.disk.path.starts_with("/dev/hafen/")).then_some(&self.host);
                 let mut others = self.sharers.iter().chain(home).filter(|host| *host != self.writer(index));
                 others.find_map(|host| context.cluster().call(host, &call).ok()).ok_or(failure)
             }

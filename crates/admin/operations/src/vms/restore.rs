@@ -192,7 +192,7 @@ impl PreparedChange {
             (Some((_, to)), _) if to.starts_with('/') => format!("{}/{file}", to.trim_end_matches('/')),
             (Some((_, pool)), _) => self.path_in_pool(pool, file)?,
             (None, Some(pool)) if !is_chosen => self.path_in_pool(pool, file)?,
-            _ => self.new_path(&spec.storage, Some(folder).filter(|_| is_in_use), file)?,
+            _ => self.new_path(&spec.storage, is_in_use.then_some(folder), file)?,
         };
         self.free_path(&path)
     }

@@ -80,11 +80,11 @@ impl<'a> Specification<'a> {
         let (resource, mut task) = rest.rsplit_once('_')?;
         let mut resource = resource;
         // Two tasks have a `_` in their name.
-        for (ending, whole) in [("migrate", ["migrate_to", "migrate_from"])] {
-            if let Some(before) = resource.strip_suffix(ending).and_then(|before| before.strip_suffix('_'))
-                && let Some(known) = whole.iter().find(|known| known.ends_with(&format!("_{task}")))
-            {
-                (resource, task) = (before, known);
+        if let Some(before) = resource.strip_suffix("_migrate") {
+            match task {
+                "to" => (resource, task) = (before, "migrate_to"),
+                "from" => (resource, task) = (before, "migrate_from"),
+                _ => {}
             }
         }
         (!resource.is_empty()).then_some((resource, task, u64::try_from(interval).unwrap_or(0)))

@@ -105,7 +105,7 @@ fn moment(wall_ms: u64) -> String {
     let moment = i64::try_from(wall_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     moment.map_or_else(
         || "?".to_owned(),
-        |moment| moment.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string(),
+        |moment| moment.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S%.3f").to_string(),
     )
 }
 
@@ -121,7 +121,7 @@ fn line(entry: &Entry) -> String {
 fn time(word: &str) -> Result<u64, Failed> {
     let now = i64::try_from(output::now()).unwrap_or(i64::MAX);
     let ago = word.parse::<Span>().ok().and_then(|span| {
-        let moment = Timestamp::from_second(now).ok()?.to_zoned(TimeZone::system());
+        let moment = Timestamp::from_second(now).ok()?.to_zoned_datetime(TimeZone::system());
         Some(moment.checked_sub(span.abs()).ok()?.timestamp().as_second())
     });
     let seconds = match ago {

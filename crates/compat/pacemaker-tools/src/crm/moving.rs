@@ -82,7 +82,7 @@ fn until(word: &str, now: u64) -> String {
     if let Ok(span) = word.parse::<Span>() {
         return span.to_string();
     }
-    let date = || word.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok();
+    let date = || word.parse::<DateTime>().ok()?.to_zoned_datetime(TimeZone::UTC).ok();
     let end = word.parse::<Timestamp>().ok().or_else(|| date().map(|date| date.timestamp()));
     let now = i64::try_from(now).unwrap_or(i64::MAX);
     match end.map(|end| end.as_second().saturating_sub(now)) {

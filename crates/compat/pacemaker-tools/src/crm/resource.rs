@@ -158,7 +158,7 @@ pub(super) enum Change<'w> {
 fn value(shell: &Shell, words: &[String], of: ValueKind) -> Outcome {
     value_of(shell, words, |id, change| {
         // The user may not know that changing a parameter restarts the resource, so the guard does not treat it as intended.
-        let named = Some(id).filter(|_| of == ValueKind::Meta || matches!(change, Change::Show(_)));
+        let named = (of == ValueKind::Meta || matches!(change, Change::Show(_))).then_some(id);
         crm_resource(named, |source| match change {
             Change::Set(name, value) if of == ValueKind::Parameter && is_of_container(id, name, source)? => {
                 Err(Failed::usage(format!(

@@ -22,7 +22,7 @@ fn warning(resource: &str, role: &str, host: &str) -> String {
 /// Returns the end of a duration that starts now, in seconds since the Unix epoch.
 pub(crate) fn end_of(text: &str) -> Result<i64, Failed> {
     let seconds = i64::try_from(output::now()).unwrap_or(i64::MAX);
-    let moment = Timestamp::from_second(seconds).unwrap_or_default().to_zoned(TimeZone::UTC);
+    let moment = Timestamp::from_second(seconds).unwrap_or_default().to_zoned_datetime(TimeZone::UTC);
     let end = text.parse::<Span>().ok().and_then(|span| moment.checked_add(span).ok());
     let wrong = || {
         let notes = vec![format!(

@@ -119,7 +119,7 @@ mod tests {
             let (mut recorded, mut host) = (State::default(), Host::default());
             let verdict = (0..2 * STEPS_MAXIMUM).find_map(|number| {
                 let mut state = recorded.clone();
-                let reply = Some(host.serve(state.command(number >= cancel))).filter(|_| number != silent);
+                let reply = (number != silent).then_some(host.serve(state.command(number >= cancel)));
                 let verdict = state.note(reply, number);
                 (number != crash).then(|| recorded = state)?;
                 (verdict != Verdict::Wait).then_some(verdict)

@@ -101,7 +101,7 @@ impl Member {
             {
                 None
             }
-            report => Some(report).filter(|_| self.pending.len() < PENDING_MAXIMUM),
+            report => (self.pending.len() < PENDING_MAXIMUM).then_some(report),
         };
         if let Some(report) = report {
             self.enqueue(Command::Report { id, claim, report }, None);
@@ -133,7 +133,7 @@ impl Member {
         };
         self.steps.pauses.insert(id, (now_ms.saturating_add(pause_ms), attempts));
         end.outcome = Outcome::Continue { pause_ms };
-        Some(end).filter(|_| !is_unchanged)
+        (!is_unchanged).then_some(end)
     }
 
     pub(super) fn advance_steps(&mut self, facts: &Facts<'_>, may_send: bool) {

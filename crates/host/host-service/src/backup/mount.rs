@@ -12,12 +12,11 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
-use fuser::consts::FOPEN_DIRECT_IO;
 use fuser::{
-    FileAttr, FileType, Filesystem, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen,
-    Request, Session, SessionACL,
+    Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    OpenFlags, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, Request, Session,
+    SessionACL,
 };
-use rustix::io::Errno;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 
 use super::pieces::{self, Hash, Item, PIECE_BYTES, PIECES_PER_FOLDER, ZEROS_FILE};
@@ -25,8 +24,6 @@ use crate::files::Transfer;
 
 /// How long the kernel may keep attributes. They never change.
 const CACHE_TIME: Duration = Duration::from_secs(3600);
-const NOT_FOUND: i32 = Errno::NOENT.raw_os_error();
-const UNREADABLE: i32 = Errno::IO.raw_os_error();
 /// Limit of the pieces that are read before restic opens them. It opens two files at a time.
 const READ_AHEAD_PIECES: usize = 2;
 
@@ -44,7 +41,7 @@ enum Node {
 }
 
 impl Node {
-    fn inode(self) -> u64 {
+    fn inode(self) -> INodeNo {
         let (kind, item, number) = match self {
             Self::Root => (1, 0, 0),
             Self::Zeros => (2, 0, 0),
@@ -52,10 +49,10 @@ impl Node {
             Self::Folder(item, folder) => (4, item, folder),
             Self::Piece(item, piece) => (5, item, piece),
         };
-        number << 24 | (item as u64) << 8 | kind
+        INodeNo(number << 24 | (item as u64) << 8 | kind)
     }
 
-    fn of(inode: u64) -> Self {
+    fn of(INodeNo(inode): INodeNo) -> Self {
         let (item, number) = ((inode >> 8 & 0xffff) as usize, inode >> 24);
         match inode & 0xff {
             2 => Self::Zeros,
@@ -217,9 +214,9 @@ impl Tree {
             Node::Piece(item, piece) => self.take_piece(item, piece),
             _ => Some(Arc::new(vec![0; PIECE_BYTES as usize])),
         };
-        let Some(data) = data else { return reply.error(UNREADABLE) };
+        let Some(data) = data else { return reply.error(Errno::EIO) };
         self.open_files().insert(handle, data);
-        reply.opened(handle, FOPEN_DIRECT_IO);
+        reply.opened(FileHandle(handle), FopenFlags::FOPEN_DIRECT_IO);
         if let Node::Piece(item, _) = node {
             self.read_ahead(item);
         }
@@ -232,38 +229,38 @@ fn link() -> String {
 
 struct Server {
     tree: Arc<Tree>,
-    last_handle: u64,
+    last_handle: AtomicU64,
 }
 
 impl Filesystem for Server {
-    fn lookup(&mut self, _: &Request<'_>, parent: u64, name: &OsStr, reply: ReplyEntry) {
+    fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         LOOKUPS.fetch_add(1, Relaxed);
         match name
             .to_str()
             .and_then(|name| self.tree.find(Node::of(parent), name))
             .map(|node| self.tree.attributes(node))
         {
-            Some(Ok(attributes)) => reply.entry(&CACHE_TIME, &attributes, 0),
-            Some(Err(_)) => reply.error(UNREADABLE),
-            None => reply.error(NOT_FOUND),
+            Some(Ok(attributes)) => reply.entry(&CACHE_TIME, &attributes, Generation(0)),
+            Some(Err(_)) => reply.error(Errno::EIO),
+            None => reply.error(Errno::ENOENT),
         }
     }
 
-    fn getattr(&mut self, _: &Request<'_>, inode: u64, _: Option<u64>, reply: ReplyAttr) {
+    fn getattr(&self, _: &Request, inode: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match self.tree.attributes(Node::of(inode)) {
             Ok(attributes) => reply.attr(&CACHE_TIME, &attributes),
-            Err(_) => reply.error(UNREADABLE),
+            Err(_) => reply.error(Errno::EIO),
         }
     }
 
-    fn readlink(&mut self, _: &Request<'_>, _: u64, reply: ReplyData) {
+    fn readlink(&self, _: &Request, _: INodeNo, reply: ReplyData) {
         reply.data(link().as_bytes());
     }
 
-    fn readdir(&mut self, _: &Request<'_>, inode: u64, _: u64, offset: i64, mut reply: ReplyDirectory) {
+    fn readdir(&self, _: &Request, inode: INodeNo, _: FileHandle, offset: u64, mut reply: ReplyDirectory) {
         let mut position = offset;
-        while let Some((node, name)) = self.tree.child(Node::of(inode), position.cast_unsigned()) {
-            let Ok(attributes) = self.tree.attributes(node) else { return reply.error(UNREADABLE) };
+        while let Some((node, name)) = self.tree.child(Node::of(inode), position) {
+            let Ok(attributes) = self.tree.attributes(node) else { return reply.error(Errno::EIO) };
             position += 1;
             if reply.add(attributes.ino, position, attributes.kind, name) {
                 break;
@@ -273,37 +270,36 @@ impl Filesystem for Server {
     }
 
     /// Reads the whole piece in a thread, so that restic's other readers go on. restic opens only a few files at a time.
-    fn open(&mut self, _: &Request<'_>, inode: u64, _: i32, reply: ReplyOpen) {
-        self.last_handle += 1;
-        let (tree, handle) = (self.tree.clone(), self.last_handle);
+    fn open(&self, _: &Request, inode: INodeNo, _: OpenFlags, _: bool, reply: ReplyOpen) {
+        let (tree, handle) = (self.tree.clone(), self.last_handle.fetch_add(1, Relaxed) + 1);
         thread::spawn(move || tree.open_file(Node::of(inode), handle, reply));
     }
 
     fn read(
-        &mut self,
-        _: &Request<'_>,
-        _: u64,
-        handle: u64,
-        offset: i64,
+        &self,
+        _: &Request,
+        _: INodeNo,
+        FileHandle(handle): FileHandle,
+        offset: u64,
         size: u32,
-        _: i32,
-        _: Option<u64>,
+        _: OpenFlags,
+        _: Option<LockOwner>,
         reply: ReplyData,
     ) {
         match self.tree.open_files().get(&handle).map(|data| data.get(offset as usize..).unwrap_or_default())
         {
             Some(rest) => reply.data(&rest[..rest.len().min(size as usize)]),
-            None => reply.error(UNREADABLE),
+            None => reply.error(Errno::EIO),
         }
     }
 
     fn release(
-        &mut self,
-        _: &Request<'_>,
-        _: u64,
-        handle: u64,
-        _: i32,
-        _: Option<u64>,
+        &self,
+        _: &Request,
+        _: INodeNo,
+        FileHandle(handle): FileHandle,
+        _: OpenFlags,
+        _: Option<LockOwner>,
         _: bool,
         reply: ReplyEmpty,
     ) {
@@ -322,9 +318,11 @@ impl Mount {
         let options = CString::new(format!("fd={},rootmode=40000,user_id=0,group_id=0", device.as_raw_fd()))?;
         let flags = MountFlags::RDONLY | MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
         mount("hafen-backup", folder, "fuse", flags, options.as_c_str())?;
-        let server = Server { tree, last_handle: 0 };
-        thread::spawn(move || Session::from_fd(server, device.into(), SessionACL::Owner).run());
-        Ok(Self(folder.to_owned()))
+        let mounted = Self(folder.to_owned());
+        let server = Server { tree, last_handle: AtomicU64::new(0) };
+        let session = Session::from_fd(server, device.into(), SessionACL::Owner, Config::default())?;
+        thread::spawn(move || session.run());
+        Ok(mounted)
     }
 }
 

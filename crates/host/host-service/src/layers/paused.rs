@@ -100,7 +100,7 @@ mod tests {
 
         let text = Deadline::after(Duration::from_secs(60)).poll(|| {
             let is_repeated = ATTEMPTS.load(Ordering::SeqCst) >= 2;
-            Some(guests.advance(&["db", "web"], 100 + GRACE_MS, finish)).filter(|_| is_repeated)
+            is_repeated.then_some(guests.advance(&["db", "web"], 100 + GRACE_MS, finish))
         });
         let text = text.expect("a second attempt");
         assert!(text.starts_with("web is paused") && text.contains("no quorum for web"), "{text}");

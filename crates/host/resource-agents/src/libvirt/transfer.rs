@@ -145,10 +145,10 @@ mod tests {
     fn a_transfer_fails_only_without_progress() {
         assert_eq!(fails_at_s(Some), None, "slow");
         assert_eq!(fails_at_s(|second| Some(second.saturating_sub(300))), None, "a slow start of the target");
-        assert_eq!(fails_at_s(|second| Some(second).filter(|_| second % 120 == 0)), None, "a busy libvirtd");
+        assert_eq!(fails_at_s(|second| (second % 120 == 0).then_some(second)), None, "a busy libvirtd");
         assert_eq!(fails_at_s(|second| Some(second.min(100))), Some(160), "stalled");
         assert_eq!(fails_at_s(|_| Some(0)), Some(600), "never begun");
-        assert_eq!(fails_at_s(|second| Some(second).filter(|_| second <= 100)), Some(280), "libvirtd hangs");
+        assert_eq!(fails_at_s(|second| (second <= 100).then_some(second)), Some(280), "libvirtd hangs");
         assert_eq!(fails_at_s(|second| Some(second * 1024)), Some(3000), "it does not converge");
     }
 }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use hafen_hypervisor::outcome::{AgentError, OcfCode};
+use zbus::OwnedObjectPath;
 use zbus::export::futures_core::Stream;
 use zbus::proxy::CacheProperties;
-use zbus::zvariant::OwnedObjectPath;
 
 use super::unit::{full_name, metadata, resource_name};
 use super::{Answer, drop_in};
@@ -175,7 +175,7 @@ impl Systemd {
             return Ok(None);
         }
         let path = self.manager.load_unit(unit).await?;
-        let service = ServiceProxy::builder(self.manager.inner().connection()).path(path)?;
+        let service = ServiceProxy::builder(self.manager.inner().connection()).path(path);
         let service = service.cache_properties(CacheProperties::No).build().await?;
         let restart = service.restart().await?;
         let text = format!(
@@ -227,7 +227,7 @@ impl Systemd {
 
     async fn unit(&self, unit: &str) -> zbus::Result<UnitProxy<'static>> {
         let path = self.manager.load_unit(unit).await?;
-        let unit = UnitProxy::builder(self.manager.inner().connection()).path(path)?;
+        let unit = UnitProxy::builder(self.manager.inner().connection()).path(path);
         unit.cache_properties(CacheProperties::No).build().await
     }
 

@@ -84,7 +84,11 @@ pub(crate) fn smtp(lab: &Lab, host: &str, folder: &Path) -> Arc<Mutex<String>> {
     Command::new("openssl").args(words.split(' ')).current_dir(folder).output().expect("openssl runs");
     let certificate = CertificateDer::from_pem_file(folder.join("cert.pem")).expect("a certificate");
     let key = PrivateKeyDer::from_pem_file(folder.join("key.pem")).expect("a key");
-    let config = ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+    let config = ServerConfig::builder_with_provider(hafen_peer::tls::provider())
+        .with_safe_default_protocol_versions()
+        .expect("TLS")
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key);
     let (config, heard) = (Arc::new(config.expect("they match")), Arc::<Mutex<String>>::default());
     for port in [25, 465, 587] {
         let (listener, config, heard) = (listen(lab, host, port), config.clone(), heard.clone());

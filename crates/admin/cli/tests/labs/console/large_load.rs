@@ -30,7 +30,7 @@ fn reply(call: &ReadLoad, host: &str) -> LoadReply {
         let wave = 1.0 + (index as f32 / 20.0).sin() / 2.0;
         let cell =
             |level: f32| Some(Cell { average: level * wave, maximum: level * wave * 1.25, samples: 1 });
-        let total = Some(Cell { average: 8e9, maximum: 8e9, samples: 1 }).filter(|_| !is_vm);
+        let total = (!is_vm).then_some(Cell { average: 8e9, maximum: 8e9, samples: 1 });
         Row { at, cells: [cell(20.0), cell(3e9), total, cell(4e6), cell(9e6), cell(2e5), cell(7e5)] }
     };
     let rows: Vec<Row> = own.map(row).collect();
