@@ -43,8 +43,8 @@
         <Mark mark={count ? TONE_MARKS[tone] : 'yes'} />{count || 'No'} problem{count === 1 ? '' : 's'}
       </a>
     {/if}
-    <button class="top-item find" onclick={() => (desk.dialog = 'find')} aria-label="Search">
-      <Icon name="search" /><span class="roomy">Search</span><kbd class="roomy" aria-hidden="true">Ctrl K</kbd>
+    <button class="top-item find" onclick={() => (desk.dialog = 'find')} aria-label="Search, Ctrl K">
+      <Icon name="search" /><span class="roomy">Search</span> <kbd class="roomy">Ctrl K</kbd>
     </button>
     {#if !isNarrow}
       <a class="top-item" href="/manual/" target="_blank" aria-label="Manual" title="Manual"><Icon name="help" /></a>

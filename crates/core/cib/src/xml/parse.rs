@@ -1,5 +1,7 @@
 //! The XML parser. quick-xml finds the boundaries of the markup, and this module validates and stores the content.
 
+use std::error::Error as _;
+
 use quick_xml::Reader;
 use quick_xml::events::Event;
 
@@ -110,7 +112,10 @@ impl<'a> Parser<'a> {
             match event {
                 Ok(Event::Eof) => return self.finish(start),
                 Ok(event) => self.event(&event, start, end)?,
-                Err(error) => return syntax(reader.error_position() as usize, &error.to_string()),
+                Err(error) => {
+                    let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
+                    return syntax(reader.error_position() as usize, &format!("{error}{cause}"));
+                }
             }
         }
     }
