@@ -11,7 +11,7 @@ use rustix::fs::{CWD, Mode, OFlags};
 use rustix::io::{Errno, FdFlags};
 use rustix::process::{Resource, Rlimit, Signal};
 
-use crate::process::parse_stat;
+use crate::process::{ProcessStatus, parse_stat};
 
 /// Start hooks for [`Command`], run in the child in the order in which they were added. A hook that fails makes the start fail.
 pub trait CommandHooks {
@@ -54,17 +54,18 @@ impl CommandHooks for Command {
     }
 
     fn die_with_parent(&mut self, signal: Signal) -> &mut Self {
-        let parent = rustix::process::getpid();
+        let parent = std::process::id();
         let hook = move || {
             rustix::process::set_parent_process_death_signal(Some(signal))?;
-            // If the parent ended before the call above, the child has been reparented. In a new PID namespace the parent is
-            // invisible, and its ID is `None`.
-            match rustix::process::getppid() {
-                Some(current) if current != parent => Err(Errno::SRCH.into()),
-                _ => Ok(()),
-            }
+            // If the parent ended before the call above, the child has been reparented. In a new PID namespace, only the
+            // inherited /proc shows the parent.
+            let current = match rustix::process::getppid() {
+                Some(current) => current.as_raw_nonzero().get().unsigned_abs(),
+                None => own_status()?.parent,
+            };
+            if current == parent { Ok(()) } else { Err(Errno::SRCH.into()) }
         };
-        // SAFETY: the hook makes two system calls, and an error built from an errno does not allocate.
+        // SAFETY: the hook makes only system calls, and an error built from an errno does not allocate.
         unsafe { self.pre_exec(hook) }
     }
 
@@ -72,8 +73,7 @@ impl CommandHooks for Command {
         let mut line =
             Vec::with_capacity(record.prefix.len() + record.infix.len() + record.suffix.len() + 2 * DIGITS);
         let hook = move || {
-            let mut stat = [0; STAT_LENGTH_LIMIT];
-            let (pid, start_time_ticks) = own_identity(&mut stat)?;
+            let (pid, start_time_ticks) = (std::process::id().into(), own_status()?.start_time_ticks);
             line.clear();
             let mut digits = [0; DIGITS];
             line.extend_from_slice(&record.prefix);
@@ -117,13 +117,12 @@ const DIGITS: usize = 20;
 /// Longer than any line of `/proc/PID/stat`: 52 numbers of 20 digits and a name of 64 bytes.
 const STAT_LENGTH_LIMIT: usize = 2048;
 
-/// Returns the process ID and start time of the calling process, without allocating.
-fn own_identity(buffer: &mut [u8]) -> io::Result<(u64, u64)> {
+/// Returns the status of the calling process, without allocating.
+fn own_status() -> io::Result<ProcessStatus> {
+    let mut buffer = [0; STAT_LENGTH_LIMIT];
     let file = rustix::fs::openat(CWD, c"/proc/self/stat", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
-    let length = rustix::io::read(&file, &mut *buffer)?;
-    let status = parse_stat(buffer.get(..length).unwrap_or_default()).ok_or(Errno::INVAL)?;
-    let pid = rustix::process::getpid().as_raw_nonzero().get();
-    Ok((u64::from(pid.unsigned_abs()), status.start_time_ticks))
+    let length = rustix::io::read(&file, &mut buffer)?;
+    Ok(parse_stat(buffer.get(..length).unwrap_or_default()).ok_or(Errno::INVAL)?)
 }
 
 /// Formats a number in decimal, without allocating.
@@ -143,7 +142,8 @@ fn decimal(mut number: u64, digits: &mut [u8; DIGITS]) -> &[u8] {
 mod tests {
     use super::*;
     use crate::process::{ProcessIdentity, process_status};
-    use std::io::{Read, Seek};
+    use std::io::{BufRead, BufReader, Read, Seek};
+    use std::process::Stdio;
 
     #[test]
     fn numbers_are_written_in_decimal() {
@@ -182,6 +182,44 @@ mod tests {
         let error =
             Command::new("true").announce(Arc::new(full.into()), record).spawn().expect_err("no room");
         assert_eq!(error.raw_os_error(), Some(Errno::NOSPC.raw_os_error()));
+    }
+
+    #[test]
+    fn an_init_does_not_start_after_its_parent_has_died() {
+        const IS_PARENT: &str = "HAFEN_TEST_IS_PARENT";
+        if std::env::var_os(IS_PARENT).is_some() {
+            let wait_for_the_test = || {
+                rustix::io::write(rustix::stdio::stdout(), b"forked\n")?;
+                rustix::io::read(rustix::stdio::stdin(), &mut [0]).map(drop).map_err(Into::into)
+            };
+            let mut command = Command::new("echo");
+            // SAFETY: the hook makes two system calls.
+            unsafe { command.arg("started").pre_exec(wait_for_the_test) }.die_with_parent(Signal::KILL);
+            let own_pids = crate::Namespaces { pid: true, ..Default::default() };
+            crate::spawn_in_new(command, own_pids).expect("echo starts").wait().expect("echo ends");
+            return;
+        }
+        if !hafen_test_support::require_root() {
+            return;
+        }
+        for is_killed in [false, true] {
+            let mut command = hafen_test_support::test_process(
+                module_path!(),
+                "an_init_does_not_start_after_its_parent_has_died",
+            );
+            command.env(IS_PARENT, "1").stdin(Stdio::piped()).stdout(Stdio::piped());
+            let mut parent = command.spawn().expect("the parent starts");
+            let (hold, output) = (parent.stdin.take(), parent.stdout.take().expect("a pipe"));
+            let mut lines = BufReader::new(output).lines().map_while(Result::ok);
+            assert!(lines.any(|line| line.ends_with("forked")));
+            if is_killed {
+                parent.kill().expect("kill");
+                parent.wait().expect("wait");
+            }
+            drop(hold);
+            assert_eq!(lines.any(|line| line == "started"), !is_killed);
+            parent.wait().expect("wait");
+        }
     }
 
     #[test]
