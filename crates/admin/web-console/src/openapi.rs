@@ -1,7 +1,8 @@
 //! Generates the OpenAPI description from the code.
 
-use axum::http::Method;
+use axum::http::{Method, StatusCode};
 use utoipa::OpenApi;
+use utoipa::openapi::RefOr;
 use utoipa::openapi::path::Operation;
 use utoipa::openapi::security::{
     ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityRequirement, SecurityScheme,
@@ -176,6 +177,18 @@ fn require(operation: &mut Operation, right: Right) {
     operation.security = (right != Right::Public).then(|| schemes.into());
 }
 
+/// OpenAPI 3.1 requires a description of each response, and utoipa leaves an empty one out.
+fn describe_responses(operation: &mut Operation) {
+    for (status, response) in &mut operation.responses.responses {
+        if let RefOr::T(response) = response
+            && response.description.is_empty()
+        {
+            let reason = status.parse().ok().and_then(|code: StatusCode| code.canonical_reason());
+            reason.unwrap_or(status).clone_into(&mut response.description);
+        }
+    }
+}
+
 /// The document, as JSON. Each operation names its right in `x-right`.
 #[must_use]
 pub fn document() -> String {
@@ -194,6 +207,12 @@ pub fn document() -> String {
         };
         operation.iter_mut().for_each(|operation| require(operation, right));
     }
+    for item in document.paths.paths.values_mut() {
+        [&mut item.get, &mut item.put, &mut item.post, &mut item.delete]
+            .into_iter()
+            .flatten()
+            .for_each(describe_responses);
+    }
     let components = document.components.get_or_insert_default();
     components.add_security_scheme("token", SecurityScheme::Http(Http::new(HttpAuthScheme::Bearer)));
     let cookie = ApiKey::Cookie(ApiKeyValue::new(crate::access::COOKIE_NAME));
@@ -204,6 +223,18 @@ pub fn document() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_response_has_a_description() {
+        let document: serde_json::Value = serde_json::from_str(&document()).expect("JSON");
+        for (path, item) in document["paths"].as_object().expect("paths") {
+            for (method, operation) in item.as_object().expect("operations") {
+                for (status, response) in operation["responses"].as_object().expect("responses") {
+                    assert!(response["description"].is_string(), "{method} {path}: {status}");
+                }
+            }
+        }
+    }
 
     /// `HAFEN_UPDATE=1` regenerates `openapi.json`.
     #[test]
