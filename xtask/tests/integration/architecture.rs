@@ -132,7 +132,8 @@ fn the_programs_and_the_tests_share_one_build_of_each_library() {
         cargo(&["tree", "--workspace", "--edges", edges, "--prefix", "none", "--format", "{p} {f}"])
             .replace(" (*)", "")
     };
-    let (programs, tests) = (libraries("no-dev"), libraries("normal,build,dev"));
+    // Macros have builds of their own, whose features would hide a difference.
+    let (programs, tests) = (libraries("normal,no-proc-macro"), libraries("normal,dev,no-proc-macro"));
     let shared: BTreeSet<&str> = tests.lines().collect();
     for library in programs.lines() {
         assert!(
