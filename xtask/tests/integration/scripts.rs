@@ -74,14 +74,29 @@ fn skipped_tests_are_not_counted_as_passed() {
     );
 }
 
+/// Runs a command while `program` is a script with this body.
+fn with_program(program: &str, body: &str, command: &str) -> (i32, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let path = folder.path().join(program);
+    fs::write(&path, format!("#!/bin/sh\n{body}\n")).expect("written");
+    fs::set_permissions(path, PermissionsExt::from_mode(0o755)).expect("executable");
+    bash(folder.path(), &format!("PATH=$0:$PATH; {command}"))
+}
+
+#[test]
+fn an_old_or_missing_node_is_named() {
+    let with_node = |body: &str| with_program("node", body, ". .ci/setup; need_node");
+    for (body, named) in [("echo v9.11.2", "has v9.11.2:"), ("exit 127", "has none:")] {
+        let (status, output) = with_node(body);
+        assert!(status == 1 && output.contains(named), "{output}");
+    }
+    assert_eq!(with_node("echo v100.0.0"), (0, String::new()));
+}
+
 #[test]
 fn an_old_compiler_is_named_before_anything_is_built() {
-    let folder = tempfile::tempdir().expect("a folder");
     let with_version = |version: &str, command: &str| {
-        let rustc = folder.path().join("rustc");
-        fs::write(&rustc, format!("#!/bin/sh\necho 'rustc {version} (0 2025-01-01)'\n")).expect("written");
-        fs::set_permissions(rustc, PermissionsExt::from_mode(0o755)).expect("executable");
-        bash(folder.path(), &format!("PATH=$0:$PATH; {command}"))
+        with_program("rustc", &format!("echo 'rustc {version} (0 2025-01-01)'"), command)
     };
     let wanted = env!("CARGO_PKG_RUST_VERSION");
     let refusal = format!(
