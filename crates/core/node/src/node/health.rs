@@ -272,9 +272,11 @@ impl Node {
         })
     }
 
+    /// Returns the faults of all hosts. While a new view forms, they are those of the last one.
     pub(super) fn health_status(&self) -> HealthStatus {
         let inventory = &self.health.inventory;
-        if self.membership.phase != Phase::Synchronised
+        if self.membership.phase == Phase::Detached
+            || self.health.peers.is_empty()
             || inventory.storage.len() + inventory.bridges.len() == 0
         {
             return HealthStatus::default();

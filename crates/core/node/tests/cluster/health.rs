@@ -12,6 +12,7 @@ use hafen_api::health::{BridgeSample, HealthStatus, Response, Samples, StorageSa
 use hafen_api::{Edit, EventKind, Request};
 use hafen_bus_model::sequencer;
 use hafen_node::Input;
+use hafen_node::membership::Phase;
 use hafen_protocol::HostId;
 
 use crate::world::World;
@@ -201,4 +202,24 @@ fn a_healthy_cluster_lists_what_it_probes_and_sends_no_reports() {
     // Only the heartbeats of three hosts, one every 10 s.
     assert!(site.world.node(1).membership().position - before <= 21);
     assert_eq!(site.status(), status);
+}
+
+#[test]
+fn the_faults_stay_in_the_status_while_a_new_view_waits_for_a_hello() {
+    let mut site = Site::new(4);
+    site.storage.insert((1, "san"), StorageState::Silent);
+    site.bridges.insert(4, BridgeSample { uplink: Uplink::Down, hears_hosts: Some(false), ..WORKING });
+    site.pass(12);
+    let before = site.status();
+    assert_eq!((before.storage_faults.len(), before.bridge_faults.len()), (2, 1), "{before:#?}");
+
+    site.world.hang(2);
+    site.restart_daemon(3);
+    site.pass(1);
+    assert_eq!(site.world.node(4).membership().phase, Phase::AwaitingHellos);
+    assert_eq!(site.status(), before);
+    assert!(site.world.node(3).report().health.is_empty(), "a new daemon has no reports yet");
+
+    site.world.lose_bus(4, "a test");
+    assert!(site.status().is_empty(), "no report can replace the old ones");
 }

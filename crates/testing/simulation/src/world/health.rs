@@ -47,8 +47,6 @@ pub(super) struct Health {
     fail_backs: BTreeMap<String, Vec<(HostId, OperationName)>>,
     /// For each VM whose last migration began before the first outage: the operations that are left.
     early_migrations: BTreeMap<String, Vec<(HostId, OperationName)>>,
-    /// The member that was between two views when its reaction was due. Its next sample is checked instead.
-    postponed: Option<MemberId>,
 }
 
 impl Health {
@@ -63,7 +61,6 @@ impl Health {
             queued: BTreeMap::new(),
             fail_backs: BTreeMap::new(),
             early_migrations: BTreeMap::new(),
-            postponed: None,
         }
     }
 
@@ -387,10 +384,9 @@ impl World {
     /// Checks on a host with an outage of its own that no VM is left to it without a reason in the status.
     fn check_reaction(&mut self, member: MemberId) {
         let now_ms = self.now_ms();
-        let was_postponed = self.health.postponed.take_if(|one| *one == member).is_some();
         let Some((outage, span)) = self.health.outage(member.host, now_ms) else { return };
-        let due_ms = span.start + ACTS_WITHIN_MS;
-        let is_due = was_postponed || (due_ms..due_ms + SAMPLES_EVERY_MS).contains(&now_ms);
+        let is_due =
+            (span.start + ACTS_WITHIN_MS..span.start + ACTS_WITHIN_MS + SAMPLES_EVERY_MS).contains(&now_ms);
         let is_calm = matches!(self.health.profile, Some(Profile::Storage | Profile::Bridges));
         let is_affected = |vm: &Vm| match outage.kind {
             OutageKind::Silent(storage) | OutageKind::Gone(storage) => vm.storage == storage,
@@ -403,11 +399,6 @@ impl World {
         let (Some(vm), Some(node)) = (left, self.hosts.get(&member.host).and_then(|host| host.node())) else {
             return;
         };
-        // Between two views, the status names what the member waits for, and has no faults.
-        if !was_postponed && self.view_of(member.host).is_none() {
-            self.health.postponed = Some(member);
-            return;
-        }
         let status = node.report().health;
         let storage = status.storage_faults.iter().map(|fault| (&fault.vms, &fault.response));
         let mut faults =
