@@ -132,14 +132,18 @@ fn the_programs_and_the_tests_share_one_build_of_each_library() {
         cargo(&["tree", "--workspace", "--edges", edges, "--prefix", "none", "--format", "{p} {f}"])
             .replace(" (*)", "")
     };
-    // Macros have builds of their own, whose features would hide a difference.
-    let (programs, tests) = (libraries("normal,no-proc-macro"), libraries("normal,dev,no-proc-macro"));
-    let shared: BTreeSet<&str> = tests.lines().collect();
-    for library in programs.lines() {
-        assert!(
-            shared.contains(library),
-            "the tests add features to {library}: turn them on in xtask/Cargo.toml"
-        );
+    // Macros and build scripts have their own builds of a library. Those can hide a difference, so the second round leaves them out.
+    for (programs, tests) in
+        [("no-dev", "normal,build,dev"), ("normal,no-proc-macro", "normal,dev,no-proc-macro")]
+    {
+        let (programs, tests) = (libraries(programs), libraries(tests));
+        let shared: BTreeSet<&str> = tests.lines().collect();
+        for library in programs.lines() {
+            assert!(
+                shared.contains(library),
+                "the tests add features to {library}: turn them on in xtask/Cargo.toml"
+            );
+        }
     }
 }
 
