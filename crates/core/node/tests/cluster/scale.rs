@@ -74,7 +74,7 @@ fn a_lost_host_hands_several_connections_on() {
     starts_and_loses_a_host(3, 9);
 }
 
-/// Part of `./dev bench recovery` and `./dev bench list`.
+/// Part of `./dev bench scale`.
 #[test]
 fn full_figures_of_a_decision_for_a_thousand_vms() {
     let vm = r#"<primitive id="bigN" class="ocf" provider="hafen" type="libvirt"><instance_attributes id="bigN-i">

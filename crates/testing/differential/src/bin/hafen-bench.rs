@@ -12,6 +12,9 @@ use hafen_differential::measure::{self, Cost};
 use hafen_differential::oracle::Oracle;
 use hafen_differential::shell;
 
+/// The VMs of the largest cluster. With twice as many, its CIB is over the limit for a file.
+const MOST_VMS: usize = 5000;
+
 /// Measures the scheduler.
 #[derive(Debug, Parser)]
 #[command(name = "hafen-bench")]
@@ -47,7 +50,7 @@ enum Task {
 
 #[derive(Debug, clap::Args)]
 struct Scheduler {
-    /// 32 hosts with 10,000 VMs, too; crm_simulate is not run for them.
+    /// 32 hosts with 5,000 VMs, too; crm_simulate is not run for them.
     #[arg(long)]
     large: bool,
     /// Do not ask the oracle: it takes minutes.
@@ -149,7 +152,7 @@ impl Bench {
     fn run(&self, arguments: &Scheduler) -> io::Result<()> {
         let mut sizes = vec![(3, 30), (16, 200), (32, 1000)];
         if arguments.large {
-            sizes.push((32, 10_000));
+            sizes.push((32, MOST_VMS));
         }
         if let Some(size) = arguments.size {
             sizes = vec![size];
@@ -250,13 +253,14 @@ impl Row {
     }
 }
 
-/// Prints how much more CPU time 10,000 VMs take than 1,000.
+/// Prints how much more CPU time the largest cluster takes than one with 1,000 VMs.
 fn growth(rows: &[Row]) {
     let of = |vms: usize| rows.iter().filter(move |row| row.size == (32, vms));
-    for (small, large) in of(1000).zip(of(10_000)) {
+    for (small, large) in of(1000).zip(of(MOST_VMS)) {
         println!(
-            "{}: ten times the VMs take {:.1} times the whole and {:.1} times the plan",
+            "{}: {} times the VMs take {:.1} times the whole and {:.1} times the plan",
             small.state.name(),
+            large.size.1 / small.size.1,
             large.ours.seconds / small.ours.seconds.max(1e-6),
             large.plan_s / small.plan_s.max(1e-6)
         );
