@@ -211,8 +211,11 @@ mod tests {
     async fn the_results_of_a_process_that_hangs_or_fails_are_dropped() {
         tokio::join!(
             results_come_and_go(|| script("exec sleep 60"), &[true, false]),
-            results_come_and_go(|| script("sleep 1; echo garbage; exec sleep 60"), &[true, false, true]),
-            results_come_and_go(|| script("sleep 1; kill -9 $$"), &[true, false, true]),
+            results_come_and_go(
+                || script("sleep 1 >/dev/null 2>&1; echo garbage; exec sleep 60"),
+                &[true, false, true]
+            ),
+            results_come_and_go(|| script("sleep 1 >/dev/null 2>&1; kill -9 $$"), &[true, false, true]),
         );
     }
 }
