@@ -22,7 +22,8 @@ pub struct Options {
     pub utilization: bool,
     /// Secrets in the CIB may have been redacted. Do not treat that as a parameter change.
     pub sanitized: bool,
-    /// Schedule all remote nodes and guest nodes, as Pacemaker does. A running cluster leaves unjoined ones alone.
+    /// Schedule all remote nodes and guest nodes, as Pacemaker does. A running cluster leaves unjoined ones alone, and gives
+    /// a bundle's container the time to pull its image.
     pub remote_nodes: bool,
 }
 

@@ -9,6 +9,10 @@ use super::rules::{NextChange, RuleInput};
 use crate::model::{Cluster, ConfiguredOperation, ResourceId};
 use crate::score;
 
+/// The default timeout of a container's start in a running cluster. The start pulls a missing image, for which Pacemaker's 20 s are
+/// too short.
+const CONTAINER_START_TIMEOUT: &str = "10min";
+
 impl<'a> ConfiguredOperation<'a> {
     /// An operation of an implied resource.
     pub(super) fn implied(name: &str, interval_ms: u64, timeout: Option<&str>) -> ConfiguredOperation<'a> {
@@ -102,6 +106,10 @@ impl<'a> Cluster<'a> {
             && settings.get("timeout").and_then(|text| score::parse_milliseconds(text)) < Some(least_ms)
         {
             settings.insert("timeout".into(), format!("{least_ms}ms"));
+        }
+        let is_container = || self.replica_of(resource).is_some_and(|replica| replica.container == resource);
+        if task == "start" && self.is_live && !settings.contains_key("timeout") && is_container() {
+            settings.insert("timeout".into(), CONTAINER_START_TIMEOUT.to_owned());
         }
         settings
     }

@@ -1,6 +1,7 @@
 //! The scheduler on whole CIBs.
 
 mod bad_input;
+mod bundles;
 mod cases;
 mod cordon;
 mod cycles;
