@@ -25,7 +25,7 @@ pub use fence::FenceInvocation;
 pub use human::{ConfirmError, MEATWARE_DIR, meatclient_confirm, meatware_waiting};
 pub use metadata::{METADATA_LENGTH_LIMIT_BYTES, MetadataError, metadata_of};
 pub use name::{AgentClass, AgentName, AgentNameError, FenceFamily, REMOTE_CALL};
-pub use ocf::{Invocation, STATE_FOLDER, TOOL_PATH};
+pub use ocf::{Invocation, STATE_FOLDER, TOOL_PATH, bare_command};
 pub use outcome::{OcfExitCode, OpStatus, Outcome, last_line};
 pub use paths::{AgentPaths, FindError};
 pub use run::{

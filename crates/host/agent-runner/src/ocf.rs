@@ -39,7 +39,7 @@ pub const STATE_FOLDER: &str = "/run/resource-agents";
 const OCF_RA_VERSION: (&str, &str) = ("1", "1");
 
 /// Builds a command with a minimal environment that inherits nothing from this process.
-pub(crate) fn bare_command(executable: &Path) -> Command {
+pub fn bare_command(executable: &Path) -> Command {
     let mut command = Command::new(executable);
     // The agents of Redis, Galera and RabbitMQ pass Bash syntax to `$SHELL`.
     let shell = if Path::new("/bin/bash").exists() { "/bin/bash" } else { "/bin/sh" };

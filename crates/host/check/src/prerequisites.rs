@@ -1,4 +1,4 @@
-//! Checks of what resources need on the hosts, and Hafen does not set up: the images of bundles, and ssh for Xen's migration.
+//! Checks of what resources need on the hosts, and Hafen does not set up: the images of bundles, and a route for Xen's migration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_cib::values::Score;
 use hafen_cib::views::Constraint;
 use hafen_peer::answers_of;
-use hafen_peer::calls::{FindMissingImages, TestSshLogins};
+use hafen_peer::calls::{FindMissingImages, TestXenRoutes};
 use hafen_peer::request::facts::{ContainerImage, ContainerRuntime};
 use hafen_site_config::Site;
 use hafen_sys::Deadline;
@@ -19,18 +19,18 @@ use hafen_vm_config::{VmAgent, virtual_machines};
 
 use crate::{CheckResults, Topic, names};
 
-/// Number of logins that a host tries at once. All hosts test together, and sshd refuses more than ten that are pending.
-const LOGINS_AT_ONCE: usize = 4;
+/// Number of routes that a host tries at once. All hosts test together, and sshd refuses more than ten pending logins.
+const ROUTES_AT_ONCE: usize = 4;
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(25);
 /// Time after which a host begins no further test, so that its reply is in time.
 const TESTING_TIME: Duration = Duration::from_secs(30);
 
-/// The missing images and the failed logins, by host.
+/// The missing images and the failed routes, by host.
 #[derive(Debug, Clone, Default)]
 pub struct Prerequisites {
     missing_images: BTreeMap<String, BTreeSet<ContainerImage>>,
-    /// The error of each failed login, by target. Hosts without Xen are left out.
-    failed_logins: BTreeMap<String, BTreeMap<String, String>>,
+    /// The error of each failed route, by target. Hosts without Xen are left out.
+    failed_routes: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 /// Returns those of the images that this host would have to pull. A runtime that is not installed lacks none.
@@ -50,27 +50,35 @@ pub fn find_missing_images(
     Ok(call.images.into_iter().take_while(|_| !deadline.has_passed()).filter(is_missing).collect())
 }
 
-/// Logs in to the other hosts as `xl migrate` does, and returns the errors. `None` if this host has no Xen.
-pub fn test_ssh_logins(
+/// Connects to the other hosts as a migration with `xl` does, and returns the errors. `None` if this host has no Xen.
+pub fn test_xen_routes(
     host: &Host,
-    call: TestSshLogins,
+    call: TestXenRoutes,
 ) -> Result<Option<BTreeMap<String, String>>, HostError> {
     if !host.services.tool("xl", &["info"]).is_ok_and(|output| output.status.success()) {
         return Ok(None);
     }
     let mut targets: Vec<_> = call.targets.into_iter().filter(|(name, _)| *name != host.name).collect();
-    // Each host begins with its successor, which spreads the logins.
+    // Each host begins with its successor, which spreads the connections.
     targets.sort_by_key(|(name, _)| *name < host.name);
     let (deadline, mut errors) = (Deadline::after(TESTING_TIME), BTreeMap::new());
-    for batch in targets.chunks(LOGINS_AT_ONCE).take_while(|_| !deadline.has_passed()) {
+    for batch in targets.chunks(ROUTES_AT_ONCE).take_while(|_| !deadline.has_passed()) {
         thread::scope(|scope| {
             let test =
-                |(name, address): &(String, _)| Some((name.clone(), log_in(host, name, *address).err()?));
+                |(name, address): &(String, _)| Some((name.clone(), test_route(host, name, *address).err()?));
             let threads: Vec<_> = batch.iter().map(|target| scope.spawn(move || test(target))).collect();
             errors.extend(threads.into_iter().filter_map(|thread| thread.join().ok()?));
         });
     }
     Ok(Some(errors))
+}
+
+fn test_route(host: &Host, name: &str, address: Option<IpAddr>) -> Result<(), String> {
+    let Err(error) = hafen_peer::xen::connect(host, name, address.map(|one| one.to_string()).as_deref())
+    else {
+        return Ok(());
+    };
+    log_in(host, name, address).map_err(|why| format!("{error}. ssh fails, too: {why}"))
 }
 
 fn log_in(host: &Host, name: &str, address: Option<IpAddr>) -> Result<(), String> {
@@ -115,8 +123,8 @@ pub(crate) fn collect(host: &Host, nodes: &[NodeEntry], cib: &Cib) -> Prerequisi
             Site::stored(cib).ok().flatten().map(|site| site.migration_addresses).unwrap_or_default();
         let targets =
             nodes.iter().map(|node| (node.name.clone(), addresses.get(&node.name).copied())).collect();
-        let answers = answers_of(host, nodes, TestSshLogins { targets }, test_ssh_logins);
-        found.failed_logins =
+        let answers = answers_of(host, nodes, TestXenRoutes { targets }, test_xen_routes);
+        found.failed_routes =
             answers.into_iter().filter_map(|(name, errors)| Some((name, errors?))).collect();
     }
     found
@@ -140,7 +148,7 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
             lines.warning(
                 Topic::Hosts,
                 format!(
-                    "the image of {id} is missing on {}, where a start has to pull it and can time out",
+                    "the image of {id} is missing on {}, where a start has to pull it first",
                     names(&hosts)
                 ),
                 format!("Run `{} pull {}` there", image.runtime.program(), image.name),
@@ -148,8 +156,8 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
         }
     }
     let mut sources: BTreeMap<(&String, &String), Vec<String>> = BTreeMap::new();
-    for (from, errors) in &found.failed_logins {
-        for error in errors.iter().filter(|(to, _)| found.failed_logins.contains_key(*to)) {
+    for (from, errors) in &found.failed_routes {
+        for error in errors.iter().filter(|(to, _)| found.failed_routes.contains_key(*to)) {
             sources.entry(error).or_default().push(from.clone());
         }
     }
@@ -157,7 +165,7 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
         lines.error(
             Topic::Vms,
             format!("Xen cannot migrate from {} to {to}: {why}", names(&from)),
-            format!("As root, `ssh {to} true` must work there without a question, and print nothing"),
+            format!("Let them reach Hafen's port on {to}, at its name or its address for migrations"),
         );
     }
 }
@@ -166,6 +174,8 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
 mod tests {
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
+
+    use hafen_peer::PeerAccess;
 
     use super::*;
 
@@ -211,7 +221,7 @@ mod tests {
         });
         assert_eq!(
             findings(&Prerequisites { missing_images: hosts.into(), ..Prerequisites::default() }),
-            ["the image of web is missing on b, where a start has to pull it and can time out"]
+            ["the image of web is missing on b, where a start has to pull it first"]
         );
     }
 
@@ -223,18 +233,19 @@ mod tests {
         targets.insert("good".to_owned(), Some([10, 0, 2, 4].into()));
         let test = |xl| {
             let host = host_with(&folder, &[("ssh", SSH), ("xl", xl)]);
-            test_ssh_logins(&host, TestSshLogins { targets: targets.clone() }).expect("a reply")
+            test_xen_routes(&host, TestXenRoutes { targets: targets.clone() }).expect("a reply")
         };
         assert_eq!(test("false"), None);
-        let mut failed_logins =
+        let mut failed_routes =
             BTreeMap::from(["locked", "chatty", "good"].map(|name| (name.to_owned(), BTreeMap::new())));
-        failed_logins.insert("own".to_owned(), test("true").expect("it has Xen"));
+        failed_routes.insert("own".to_owned(), test("true").expect("it has Xen"));
+        let no_key = host_with(&folder, &[]).credentials().expect_err("it is in no cluster");
         assert_eq!(
-            findings(&Prerequisites { failed_logins, ..Prerequisites::default() }),
-            [
-                "Xen cannot migrate from own to chatty: root's login scripts print text",
-                "Xen cannot migrate from own to locked: Permission denied (publickey)."
-            ]
+            findings(&Prerequisites { failed_routes, ..Prerequisites::default() }),
+            [("chatty", "root's login scripts print text"), ("locked", "Permission denied (publickey).")]
+                .map(|(to, why)| format!(
+                    "Xen cannot migrate from own to {to}: {no_key}. ssh fails, too: {why}"
+                ))
         );
     }
 }

@@ -3,9 +3,11 @@
 
 pub mod alerts;
 mod methods;
+mod xen;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use hafen_membership::{change, joiner_release, rejoin, remote_admit, renewal, running, synced_files};
@@ -86,6 +88,15 @@ impl PeerHandler {
 
     fn host(&self) -> Result<Host, HostError> {
         self.source.host()
+    }
+
+    fn serve(&self, from: u32, request: Request, socket: Option<OwnedFd>) -> Response {
+        // A connection may outlive the membership of its host.
+        if !request.is::<Echo>() && !request.is::<OfferConfiguration>() && !self.is_member(from) {
+            return Err(not_a_member(from, self.outside(from)).into());
+        }
+        let mut context = Context { source: Arc::clone(&self.source), deliver: self.deliver, from, socket };
+        METHODS.serve(&mut context, request)
     }
 
     fn admit(&self, request: JoinRequest) -> Result<JoinReply, HostError> {
@@ -202,11 +213,11 @@ impl Handler for PeerHandler {
     }
 
     fn call(&self, from: u32, request: Request) -> Response {
-        // A connection may outlive the membership of its host.
-        if !request.is::<Echo>() && !request.is::<OfferConfiguration>() && !self.is_member(from) {
-            return Err(not_a_member(from, self.outside(from)).into());
-        }
-        METHODS.serve(&mut Context { source: Arc::clone(&self.source), deliver: self.deliver, from }, request)
+        self.serve(from, request, None)
+    }
+
+    fn call_with_socket(&self, from: u32, request: Request, socket: OwnedFd) -> Response {
+        self.serve(from, request, Some(socket))
     }
 
     fn join(&self, request: JoinRequest) -> JoinReply {

@@ -1,5 +1,6 @@
 //! The methods of the peer service.
 
+use std::os::fd::OwnedFd;
 use std::sync::{Arc, LazyLock};
 
 use hafen_check::{host_facts, prerequisites};
@@ -9,8 +10,8 @@ use hafen_peer::{Call, PeerAccess};
 use hafen_storage::requests;
 use hafen_system::{Host, HostError, clock, local_daemon};
 
-use crate::Source;
 use crate::alerts::Deliver;
+use crate::{Source, xen};
 
 /// The context of a call, besides its parameters.
 pub(crate) struct Context {
@@ -18,6 +19,8 @@ pub(crate) struct Context {
     pub(crate) deliver: Deliver,
     /// The node ID in the caller's certificate.
     pub(crate) from: u32,
+    /// The connection's socket, if the call turns it into a pipe.
+    pub(crate) socket: Option<OwnedFd>,
 }
 
 type Methods = hafen_rpc::Methods<Context, HostError>;
@@ -27,6 +30,10 @@ pub(crate) static METHODS: LazyLock<Methods> = LazyLock::new(|| {
     add_checks(&mut methods);
     add_membership(&mut methods);
     add_setup(&mut methods);
+    add(&mut methods, xen::inspect);
+    methods.add_with_state(|context, _: calls::ReceiveXenDomain| {
+        xen::receive(context.from, context.socket.take())
+    });
     methods
 });
 
@@ -48,7 +55,7 @@ fn add_checks(methods: &mut Methods) {
     add(methods, |host, _: calls::GetHostFacts| Ok(Box::new(host_facts::gather(host))));
     add(methods, |host, _: calls::GetRunningConfig| Ok(running::gather(host)));
     add(methods, prerequisites::find_missing_images);
-    add(methods, prerequisites::test_ssh_logins);
+    add(methods, prerequisites::test_xen_routes);
     methods.add(|_: calls::ServesRemoteNodes| Ok(()));
     methods.add_with_state(|context, calls::DeliverAlert { target, message }| {
         let cib =

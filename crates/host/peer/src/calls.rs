@@ -33,6 +33,8 @@ const UDP_TIMEOUT: Duration = Duration::from_secs(6);
 const PREREQUISITES_TIMEOUT: Duration = Duration::from_secs(90);
 /// Timeout of a step for the quorum device, which may start or stop a service.
 const QUORUM_DEVICE_TIMEOUT: Duration = Duration::from_secs(200);
+/// Timeout for the start of the process that receives a Xen domain.
+const RECEIVER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for the phase of a network change. Short, because the host is often away.
 const NETWORK_PHASE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -49,8 +51,8 @@ hafen_rpc::calls! {
     "peer.running" => GetRunningConfig {} -> RunningConfig;
     /// Returns those of the images that the host would have to pull.
     "peer.missing-images" => FindMissingImages { images: BTreeSet<ContainerImage> } -> BTreeSet<ContainerImage>, timeout = PREREQUISITES_TIMEOUT;
-    /// Tries root's ssh to these hosts, each at its address for migrations, and returns the errors. `None` without Xen.
-    "peer.test-ssh" => TestSshLogins { targets: BTreeMap<String, Option<IpAddr>> } -> Option<BTreeMap<String, String>>, timeout = PREREQUISITES_TIMEOUT;
+    /// Connects to these hosts as Xen's migration does, each at its address for migrations, and returns the errors. `None` without Xen.
+    "peer.test-xen-routes" => TestXenRoutes { targets: BTreeMap<String, Option<IpAddr>> } -> Option<BTreeMap<String, String>>, timeout = PREREQUISITES_TIMEOUT;
     /// Does nothing. A host that has this method manages remote nodes.
     "peer.serves-remote-nodes" => ServesRemoteNodes {} -> ();
     /// Delivers an alert to the target of this name.
@@ -111,6 +113,11 @@ hafen_rpc::calls! {
     /// Checks that the caller's lock is visible.
     "libvirt.check-lock" => CheckLock { test: LockTest } -> (), timeout = LIBVIRT_TIMEOUT;
 
+    /// Returns what decides whether the host can take a domain that needs these paths.
+    "xen.inspect" => InspectXenTarget { paths: Vec<String> } -> XenTarget;
+    /// Starts `xl migrate-receive`, and turns the connection into a [`crate::pipe`] to it.
+    "xen.receive" => ReceiveXenDomain {} -> (), timeout = RECEIVER_TIMEOUT;
+
     /// Returns the facts that this site file needs, or with `None` all facts.
     "site.facts" => GetSiteFacts { site: Option<String> } -> Box<SiteFacts>, timeout = SITE_TIMEOUT;
     /// Returns the cards that the host uses for the cluster and for its storage.
@@ -144,6 +151,17 @@ pub struct HelloReply {
     pub version: String,
     /// Its clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
+}
+
+/// The reply to [`InspectXenTarget`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct XenTarget {
+    /// The output of `xl info`, with its errors.
+    pub info: String,
+    /// The output of `xl list`.
+    pub list: String,
+    /// The positions of the paths that do not exist.
+    pub missing: Vec<usize>,
 }
 
 /// The reply to [`GetConfiguration`].

@@ -10,8 +10,8 @@ use hafen_rpc::{Call, Caller, Open, Request, Response, RpcError, Welcome};
 use hafen_system::{Code, HostError};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::calls::Hello;
@@ -33,7 +33,7 @@ pub struct PeerClient {
 }
 
 /// The host to connect to.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerAddress {
     /// The node ID.
     pub id: u32,
@@ -142,6 +142,11 @@ impl PeerClient {
         }
         self.ask(&Hello {}, timeout)?;
         Ok(self.welcome.as_ref().is_some_and(Welcome::offers::<C>))
+    }
+
+    /// Returns the socket, after a call that has turned the connection into a [`crate::pipe`].
+    pub fn into_socket(self) -> TcpStream {
+        self.stream.sock.socket
     }
 
     /// Whether the host has selected the RPC.

@@ -3,7 +3,7 @@
 //! ALPN selects the protocol:
 //!
 //! - `hafen-rpc/1`: calls between hosts (`hafen_rpc`). A host calls the peer service. A client's session, which may become a VM's
-//!   console, is passed on to the daemon after its first frame.
+//!   console, is passed on to the daemon after its first frame. A call can turn a host's connection into a [`pipe`].
 //! - `hafen-stream/1`: the bus's streams, passed on unchanged.
 //! - `hafen-join/1`: a joining host, which has a token and no certificate yet.
 //! - `hafen-peer/1` and `hafen-console/1`: what the previous release has instead of the RPC.
@@ -16,6 +16,7 @@ pub mod calls;
 mod client;
 mod hosts;
 mod listener;
+pub mod pipe;
 pub mod pki;
 pub mod released;
 pub mod released_texts;
@@ -25,6 +26,7 @@ pub mod slots;
 pub mod tls;
 pub mod token;
 pub mod wire;
+pub mod xen;
 
 pub use client::{PeerAddress, PeerClient, timed_out};
 pub use hafen_rpc::Call;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::os::fd::OwnedFd;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -77,6 +78,10 @@ pub trait Handler: Send + Sync + 'static {
     }
     /// Handles a call from the host with the node ID `from`.
     fn call(&self, _from: u32, request: Request) -> Response {
+        Err(request.unknown())
+    }
+    /// Handles a call that turns its connection into a [`crate::pipe`]. After a success, the socket is the handler's alone.
+    fn call_with_socket(&self, _from: u32, request: Request, _socket: OwnedFd) -> Response {
         Err(request.unknown())
     }
     /// Handles a request in the format of the previous release.

@@ -144,7 +144,7 @@ impl Credentials {
 
     /// Returns the TLS configuration for incoming connections. A client certificate is optional here, because a joining host has
     /// none. The listener requires one for every other protocol.
-    fn server(&self, has_rpc: bool) -> Result<Arc<ServerConfig>, HostError> {
+    pub(crate) fn server(&self, has_rpc: bool) -> Result<Arc<ServerConfig>, HostError> {
         let verifier = self.verifier()?;
         let chain = vec![self.host.clone(), self.authority.clone()];
         let mut config = ServerConfig::builder_with_provider(provider())

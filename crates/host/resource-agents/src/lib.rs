@@ -123,6 +123,7 @@ pub fn agent_of(program: &Path) -> Option<&str> {
 /// - `kvm-works`: the path of a kernel. It prints `yes` or `no`.
 /// - `firmware-keeper`: the folder of a domain's UEFI variables and TPM on this host.
 /// - `lost-locks`: the ID of a QEMU's process.
+/// - `xen-send`: the target's peer port, as JSON. `xen-receive`: the source's node ID.
 /// - `systemd`: an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {
     if action == "stop" {
@@ -143,6 +144,8 @@ pub fn main(name: &str, action: &str) -> i32 {
         storage::proof::NAME => storage::proof::main(),
         "systemd" => systemd::main(action),
         "xen" => late_writes::with_last_read(action, xen::main, late_writes::stored_disks),
+        hafen_hypervisor::xen::transfer::SEND_COMMAND => xen::stream::send(action),
+        hafen_peer::xen::RECEIVE_COMMAND => xen::stream::receive(action),
         "remote-call" => remote::main(),
         hafen_hypervisor::firmware::KEEPER_COMMAND => {
             hafen_hypervisor::firmware::run_keeper(Path::new(action))

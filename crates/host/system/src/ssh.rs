@@ -1,4 +1,4 @@
-//! Root's ssh between the hosts, over which `xl` migrates.
+//! Root's ssh between the hosts, over which `xl` migrates if it cannot use the peer port.
 
 use std::net::IpAddr;
 

@@ -16,6 +16,7 @@ mod self_fencing;
 mod shutdown;
 mod switch_over;
 mod users;
+mod xen;
 
 use std::time::{Duration, Instant};
 

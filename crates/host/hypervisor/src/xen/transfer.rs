@@ -1,8 +1,9 @@
 //! Starts, tracks and aborts a run of `xl migrate`.
 //!
 //! Killing `xl` can leave the VM suspended, so the process outlives the agent and is recorded before it begins. An abort
-//! kills its ssh instead. `xl` then resumes the VM itself, unless it has already handed it over.
+//! kills the process that carries its stream instead. `xl` then resumes the VM itself, unless it has already handed it over.
 
+use std::fs;
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -18,6 +19,21 @@ use crate::outcome::AgentError;
 /// gone by then.
 const WRAPPER: &str = r#"left=$1; shift; read -r go && xl "$@" && : >"$left""#;
 
+/// The command of `hafen ocf` that carries the stream to the target's peer port.
+pub const SEND_COMMAND: &str = "xen-send";
+
+/// How `xl migrate` reaches its receiver.
+pub enum Transport<'a> {
+    /// A shell command that executes [`SEND_COMMAND`].
+    PeerPort {
+        command: &'a str,
+    },
+    Ssh {
+        address: &'a str,
+        options: &'a [String],
+    },
+}
+
 /// A run of `xl migrate` from this host.
 pub struct Transfer {
     pub domain_id: u32,
@@ -26,18 +42,17 @@ pub struct Transfer {
 }
 
 impl Transfer {
-    pub fn begin(
-        notes: &Notes,
-        domain: &Domain,
-        address: &str,
-        options: &[String],
-    ) -> Result<Self, AgentError> {
+    pub fn begin(notes: &Notes, domain: &Domain, transport: Transport<'_>) -> Result<Self, AgentError> {
         let failed = |error: io::Error| AgentError::generic(format!("cannot run xl migrate: {error}"));
         let log = hafen_sys::private_file(&notes.path(Note::Log)).map_err(failed)?;
-        let ssh = format!("ssh {}", options.join(" "));
+        let (ssh, host) = match transport {
+            // Without an ssh command, `xl` runs the host argument in a shell.
+            Transport::PeerPort { command } => (String::new(), command),
+            Transport::Ssh { address, options } => (format!("ssh {}", options.join(" ")), address),
+        };
         let mut command = Command::new("sh");
         command.args(["-c", WRAPPER, "sh"]).arg(notes.path(Note::Left));
-        command.args(["migrate", "-p", "-s", &ssh, &domain.id.to_string(), address]);
+        command.args(["migrate", "-p", "-s", &ssh, &domain.id.to_string(), host]);
         command.stdin(Stdio::piped()).stdout(log.try_clone().map_err(failed)?).stderr(log);
         let mut child = command.process_group(0).spawn().map_err(failed)?;
         let process = ProcessIdentity::of(child.id()).map_err(failed)?;
@@ -59,25 +74,24 @@ impl Transfer {
         })
     }
 
-    /// Returns the running processes of `program` in the transfer's process group.
-    fn members(&self, program: &str) -> Vec<ProcessIdentity> {
+    /// Returns the running processes in the transfer's process group whose IDs are chosen.
+    fn members(&self, is_chosen: impl Fn(u32) -> bool) -> Vec<ProcessIdentity> {
         if ProcessIdentity::of(self.process.pid).is_ok_and(|leader| leader != self.process) {
             return Vec::new();
         }
         let members = hafen_sys::group_members(self.process.pid).unwrap_or_default().into_iter();
-        let found =
-            members.filter(|member| member.state.is_running() && watchers::is_program(member.pid, program));
+        let found = members.filter(|member| member.state.is_running() && is_chosen(member.pid));
         found.map(|member| member.identity()).collect()
     }
 
     pub fn has_ended(&self) -> bool {
-        !self.process.is_running() && self.members("xl").is_empty()
+        !self.process.is_running() && self.members(|pid| watchers::is_program(pid, "xl")).is_empty()
     }
 
-    /// Kills the ssh connection, and returns whether `xl` has exited before the deadline.
+    /// Ends the connection to the target, and returns whether `xl` has exited before the deadline.
     pub fn cut(&self, deadline: Deadline) -> bool {
         let ended = deadline.poll(|| {
-            self.members("ssh").into_iter().for_each(watchers::kill);
+            self.members(carries_stream).into_iter().for_each(watchers::kill);
             self.has_ended().then_some(())
         });
         ended.is_some()
@@ -87,4 +101,9 @@ impl Transfer {
     pub fn kill(&self) {
         let _ = hafen_sys::kill_group(self.process.pid, Signal::KILL);
     }
+}
+
+fn carries_stream(pid: u32) -> bool {
+    let line = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    watchers::is_program(pid, "ssh") || line.split('\0').skip(1).take(2).eq(["ocf", SEND_COMMAND])
 }

@@ -6,6 +6,7 @@ mod guards;
 mod libvirt_setup;
 mod members;
 mod offers;
+mod pipe;
 mod port;
 mod renewal;
 mod rpc;

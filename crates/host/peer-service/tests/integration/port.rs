@@ -27,7 +27,7 @@ fn host_files(folder: &Path, authority: &Authority, id: u32) -> Credentials {
 }
 
 /// A handler that accepts hosts 1 and 2 as members, and answers echo requests.
-struct Echoing;
+pub(super) struct Echoing;
 
 impl Handler for Echoing {
     fn is_member(&self, id: u32) -> bool {

@@ -1,15 +1,18 @@
 //! Serves the RPC on a connection whose host is authenticated.
 
 use std::io;
+use std::os::fd::AsFd;
 use std::sync::Arc;
 
 use hafen_rpc::frame::{self, HANDSHAKE_BYTES_MAXIMUM};
 use hafen_rpc::{Call, Caller, FailureClass, Open, Request, Response, RpcError, Welcome};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
+use tokio_rustls::server::TlsStream;
 
 use super::{FRAME_TIMEOUT, Member, SILENCE_TIMEOUT, Shared};
-use crate::calls::OfferConfiguration;
+use crate::calls::{OfferConfiguration, ReceiveXenDomain};
 use crate::wire::{self, FRAME_BYTES_MAXIMUM, UNAUTHENTICATED_BYTES_MAXIMUM};
 
 /// Reads the client's first frame. Refuses one that this release does not understand, and then returns `None`.
@@ -23,9 +26,9 @@ pub(super) async fn opened<S: AsyncRead + AsyncWrite + Unpin>(
     }
 }
 
-/// Serves a member until it closes the connection, or its certificate stops being trusted.
-pub(super) async fn serve_member<S: AsyncRead + AsyncWrite + Unpin>(
-    stream: &mut S,
+/// Serves a member until it closes the connection, turns it into a pipe, or its certificate stops being trusted.
+pub(super) async fn serve_member(
+    stream: &mut TlsStream<TcpStream>,
     hello_deadline: Instant,
     member: &Member,
     shared: &Shared,
@@ -45,7 +48,15 @@ pub(super) async fn serve_member<S: AsyncRead + AsyncWrite + Unpin>(
             return Ok(());
         }
         let (handler, from) = (Arc::clone(&shared.handler), member.from);
-        let response = in_thread(move || handler.call(from, Request::parse(&body)?)).await;
+        let response = match in_thread(move || Request::parse(&body)).await {
+            Ok(request) if request.is::<ReceiveXenDomain>() => {
+                let socket = stream.get_ref().0.as_fd().try_clone_to_owned()?;
+                let response = in_thread(move || handler.call_with_socket(from, request, socket)).await;
+                // The caller sends nothing until it has this reply, so this TLS session reads no byte of the next.
+                return respond(stream, &response).await;
+            }
+            request => in_thread(move || handler.call(from, request?)).await,
+        };
         respond(stream, &response).await?;
         until = Instant::now() + SILENCE_TIMEOUT;
     }
@@ -80,7 +91,7 @@ pub(super) async fn serve_outsider<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Runs a handler in a thread that may block.
-async fn in_thread(handle: impl FnOnce() -> Response + Send + 'static) -> Response {
+async fn in_thread<T: Send + 'static>(handle: impl FnOnce() -> Response<T> + Send + 'static) -> Response<T> {
     let response = tokio::task::spawn_blocking(handle).await;
     response.unwrap_or_else(|error| Err(format!("the request could not be carried out ({error})").into()))
 }

@@ -103,7 +103,7 @@ const LONG: &str = "Runs a Xen guest with xl. It takes the parameters of ocf:hea
 
 stop asks the guest to shut down, asks again, and destroys it when the time is over. A guest that reboots, or that a user has paused, counts as running. If xl fails or hangs, the action fails.
 
-Live migration needs the meta attribute allow-migrate=true, and ssh as root between the hosts without a password. The target is checked first. The guest arrives paused, and is resumed only when the source's copy is gone. PV guests migrate only on a Xen with shadow paging.";
+Live migration needs the meta attribute allow-migrate=true. It uses Hafen's port between the hosts, or else ssh as root without a password. The target is checked first. The guest arrives paused, and is resumed only when the source's copy is gone. PV guests migrate only on a Xen with shadow paging.";
 
 pub(crate) fn to_xml() -> String {
     let steps = RecoveryStep::ALL.map(|step| (step.action(), RecoveryStep::TIMEOUT_SECONDS, None));

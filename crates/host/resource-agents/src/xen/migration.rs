@@ -22,8 +22,9 @@ use hafen_hypervisor::xen::xl::Domain;
 use hafen_protocol::handover::{RecoveryStep, VmCopyState};
 use hafen_sys::Deadline;
 
+use super::target::Target;
 use super::vm::VmContext;
-use super::{sessions, sizing, target};
+use super::{sessions, sizing};
 use crate::cluster;
 use crate::operation::OperationMeta;
 
@@ -49,7 +50,7 @@ pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &OperationMeta) -> Resul
         return Err(AgentError::generic(NO_SHADOW_PAGING));
     }
     cluster::refuse_lesser_cpu(node)?;
-    let login = target::login(vm, node)?;
+    let mut target = Target::find(vm, node)?;
     let mut drives =
         config["disks"].as_array().into_iter().flatten().filter_map(|disk| disk["pdev_path"].as_str());
     if let Some(path) = drives.find(|path| hafen_vm_definition::is_cloud_init_volume(path)) {
@@ -60,8 +61,8 @@ pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &OperationMeta) -> Resul
         node,
         cards.filter_map(|card| card["bridge"].as_str().map(str::to_owned)).collect(),
     )?;
-    target::check(vm, &domain, &config, &login)?;
-    let transfer = Transfer::begin(vm.notes, &domain, &login.address, &login.options)?;
+    target.check(vm, &domain, &config)?;
+    let transfer = target.begin_transfer(vm, &domain)?;
     if vm.xl.deadline.poll(|| transfer.has_ended().then_some(())).is_none() {
         transfer.cut(Deadline::after((operation.timeout - operation.own_limit()) / 2));
         return Err(vm.error(&format!("did not reach {node} in time. Raise the timeout of migrate_to")));
@@ -69,11 +70,7 @@ pub(super) fn migrate_to(vm: &VmContext<'_>, operation: &OperationMeta) -> Resul
     if vm.notes.read(Note::Left).is_none() {
         let log = vm.notes.read(Note::Log).unwrap_or_default();
         eprintln!("{log}");
-        return Err(AgentError::generic(format!(
-            "xl migrate to {} failed: {}",
-            login.address,
-            program::summary(&log)
-        )));
+        return Err(AgentError::generic(format!("xl migrate to {node} failed: {}", program::summary(&log))));
     }
     match settle(vm, RecoveryStep::Release)? {
         VmCopyState::Left => Ok(()),

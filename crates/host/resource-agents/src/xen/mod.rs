@@ -8,6 +8,7 @@ mod naming;
 pub(crate) mod parameters;
 mod sessions;
 mod sizing;
+pub(crate) mod stream;
 mod target;
 mod vm;
 

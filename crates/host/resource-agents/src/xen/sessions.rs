@@ -1,6 +1,6 @@
 //! Moves a domain's processes out of login sessions.
 //!
-//! `xl migrate` runs its receiver over ssh, so the domain's device model and its `xl` watcher process begin in that login's
+//! If `xl migrate` runs its receiver over ssh, the domain's device model and its `xl` watcher process begin in that login's
 //! scope. systemd stops such scopes as soon as the host shuts down, and the VM would lose its devices before the drain reaches
 //! it. So they are moved to the agent's cgroup, which also has the processes of the VMs that the agent started.
 

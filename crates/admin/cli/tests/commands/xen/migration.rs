@@ -50,7 +50,7 @@ fn only_pv_guests_need_shadow_paging() {
 #[test]
 fn the_target_is_checked_first() {
     for (file, text, reason) in [
-        ("../b/locked", "", "known_hosts: Permission denied"),
+        ("../b/locked", "", "'ssh b' as root fails, too: Permission denied"),
         ("../b/greets", "", "login scripts"),
         ("../b/info-fails", "", "b has no working xl"),
         ("../b/info", "free_memory : 100\nxen_commandline : dom0_mem=1G", "100 MiB free, and web needs 512"),
