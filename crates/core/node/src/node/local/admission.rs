@@ -5,7 +5,8 @@
 //!
 //! Corosync's delivery is agreed, not safe: a host can deliver an order that no other host ever sees. If it ran that start and
 //! then lost its daemon, the others would consider the resource stopped there. So a start waits until all members have
-//! acknowledged it.
+//! acknowledged it. A migration also waits for its target, even if the others go on without that host's daemon: the target's record
+//! may be the only one that is left when the source is lost.
 //!
 //! A member of a release without the ledger neither refuses nor acknowledges. While one is in the view, the coordinator checks
 //! each order before it sends it.
@@ -23,7 +24,7 @@ use crate::membership::{Membership, Phase};
 use crate::node::Node;
 use crate::node::state::replicated::InOrder;
 use crate::replica::copies::promoted_since;
-use crate::replica::{HostState, Refused, RemoteState, Waiver};
+use crate::replica::{HostState, Refused, RemoteState, Replica, Waiver};
 use crate::{claims, events, history};
 
 /// The pause between two probes of a site (a host or remote node) whose claim blocks an order, in milliseconds.
@@ -65,12 +66,19 @@ impl Admission {
         (self.due > self.sent && self.acknowledged_by(me) == self.sent).then_some(self.due)
     }
 
-    /// Returns this host's next order, once all other members have acknowledged it.
-    fn pop_acknowledged(&mut self, me: HostId, membership: &Membership) -> Option<Admitted<Execute>> {
-        let position = self.waiting.front()?.0;
-        let mut others = membership.present().into_iter().filter(|host| *host != me);
-        let is_acknowledged = others.all(|host| position <= self.acknowledged_by(host));
-        self.waiting.pop_front_if(|_| is_acknowledged).map(|(_, order)| order)
+    /// Returns this host's next order that all other members have acknowledged, and its target if it is a migration.
+    fn pop_acknowledged(
+        &mut self,
+        me: HostId,
+        membership: &Membership,
+        replica: &Replica,
+    ) -> Option<Admitted<Execute>> {
+        let is_acknowledged = |(position, order): &(u64, Admitted<Execute>)| {
+            let hosts = membership.present().into_iter().chain(replica.target_of(order));
+            hosts.filter(|host| *host != me).all(|host| *position <= self.acknowledged_by(host))
+        };
+        let index = self.waiting.iter().position(is_acknowledged)?;
+        self.waiting.remove(index).map(|(_, order)| order)
     }
 
     /// Clears the refusals once the cluster has settled, since no plan contains these orders.
@@ -163,7 +171,7 @@ impl Node {
         {
             self.local.admission.sent = position;
         }
-        while let Some(order) = self.local.admission.pop_acknowledged(me, &self.membership) {
+        while let Some(order) = self.local.admission.pop_acknowledged(me, &self.membership, &self.replica) {
             self.begin(order);
         }
     }
