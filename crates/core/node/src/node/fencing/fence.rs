@@ -21,6 +21,9 @@ use crate::node::planning::planner::REPEAT_PAUSE_MAXIMUM_MS;
 use crate::node::state::replicated::InOrder;
 use crate::replica::{FenceEntry, HostState};
 
+/// The age from which an order to fence a host at the start of the cluster is given again instead of carried out, in milliseconds.
+const LATE_ORDER_MS: u64 = 1_000;
+
 impl FenceEntry {
     /// Whether this fencing proves that its target is off. An operator's confirmation (an entry without levels) counts whatever
     /// the minimum is. A device that waits for a human must meet the minimum.
@@ -354,7 +357,23 @@ impl Node {
             let why = format!("{by} has lost quorum since it was ordered to fence {target}");
             return self.fencing_not_begun(start.id, why);
         }
+        if self.is_late_startup_fencing(&start) {
+            let why = format!("the daemon of {by} was held up, and {target} may have started meanwhile");
+            return self.fencing_not_begun(start.id, why);
+        }
         self.outputs.push_back(Output::Fence(Box::new(start)));
+    }
+
+    /// Whether this member's own order to fence a host that it has never seen comes back late. The view in which that host has
+    /// joined may then be the next input. Only a first attempt is dropped, so that a slow daemon still fences.
+    fn is_late_startup_fencing(&self, start: &FenceStart) -> bool {
+        let is_unseen =
+            self.replica.hosts.get(&start.target).is_some_and(|one| *one.state() == HostState::Unseen);
+        is_unseen
+            && start.origin.is_none()
+            && self.is_coordinator()
+            && !self.fencer.has_failed(start.target)
+            && self.now.wall_ms > start.wall_ms + LATE_ORDER_MS
     }
 
     /// Whether this host has lost quorum since it was ordered to fence another. A host that is cut off gets the order late. The
