@@ -35,8 +35,14 @@ fn start_seconds(plan: &Plan) -> [u64; 2] {
 #[test]
 fn the_start_of_a_container_has_time_to_pull_its_image() {
     assert_eq!(start_seconds(&schedule(&cluster(""), NOW)), [600, 20]);
-    let configured = cluster("<nvpair id='t' name='timeout' value='90s'/>");
-    assert_eq!(start_seconds(&schedule(&configured, NOW)), [90, 90]);
+    let for_podman = "<rule id='r' score='INFINITY'><rsc_expression id='e' type='podman'/></rule>";
+    // `hafen init` sets 60 s.
+    for (rule, timeout, expected) in
+        [("", "60s", [600, 60]), ("", "1h", [3600; 2]), (for_podman, "90s", [90, 20])]
+    {
+        let configured = cluster(&format!("{rule}<nvpair id='t' name='timeout' value='{timeout}'/>"));
+        assert_eq!(start_seconds(&schedule(&configured, NOW)), expected, "{timeout}");
+    }
     let as_pacemaker = Options { remote_nodes: true, ..Options::default() };
     assert_eq!(start_seconds(&report(&cluster(""), NOW, as_pacemaker).plan), [20, 20]);
 }
