@@ -80,7 +80,8 @@ fn preview(Survey { plan, findings, pool_types, others, failures }: &Survey) -> 
         "The test starts and migrates the small VM {VM}, asks the fence devices, and removes the VM again."
     );
     let skips = format!(
-        "Some steps are skipped, and the recovery is not measured, unless you stop {}.",
+        "Some steps are skipped, and the recovery is not measured, unless you stop {}. The test decides \
+         at each host's turn, so a host that is shown as skipped is failed if nothing else runs by then.",
         names(others)
     );
     let failures =

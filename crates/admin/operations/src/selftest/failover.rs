@@ -108,8 +108,8 @@ impl Failovers {
             Step::Continue => Flow::Continue,
             Step::Wait => Flow::Wait(PAUSE),
             Step::Done => {
-                let findings =
-                    next.findings(&host).into_iter().filter(|one| !is_cancelled || one.has_failed());
+                let is_shown = |one: &Finding| !is_cancelled || !matches!(one.outcome, Outcome::Skipped(_));
+                let findings = next.findings(&host).into_iter().filter(is_shown);
                 findings.for_each(|finding| run.findings.add(finding));
                 measurements
                     .extend(next.trials.iter().filter_map(|one| measurement(one, &host, context.now_ms())));

@@ -233,7 +233,8 @@ impl<O: Observer> Context<'_, O> {
             let errors = fencings.last().map(|one| one.errors.clone()).filter(|errors| !errors.is_empty());
             self.note_fault(Cause::NotFenced, errors.unwrap_or_else(|| format!("{host} has kept running")));
         }
-        let is_given_up = self.is_cancelled && !boots.contains_key(&host);
+        // After a cancel, the host still gets the time to boot: the test VM cannot be removed without it.
+        let is_given_up = self.is_cancelled && !boots.contains_key(&host) && self.has_lasted(WAIT_TIMEOUT_MS);
         if are_others_here && !is_pending && (is_here || is_given_up) || self.has_lasted(RETURN_TIMEOUT_MS) {
             let missing = self.state.attempt.boots.keys().filter(|name| !boots.contains_key(*name));
             let missing = listed(missing.chain((!is_here && boots.contains_key(&host)).then_some(&host)));
@@ -279,6 +280,9 @@ impl<O: Observer> Context<'_, O> {
             return self.end_attempt(Outcome::Failed(cause), &detail);
         } else if let Some(why) = self.state.attempt.refusal.clone().filter(|_| act == Act::PowerOff) {
             return self.end_attempt(Outcome::Skipped(Cause::NotSafe), &why);
+        } else if !missing.is_empty() {
+            return self
+                .end_attempt(Outcome::Skipped(Cause::NotSafe), &format!("{missing} has not come back"));
         }
         let fence_ms = fencing.and_then(|one| Some(one.ended_ms?.saturating_sub(one.began_ms)));
         match level {

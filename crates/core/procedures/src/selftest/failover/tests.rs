@@ -220,6 +220,7 @@ fn a_cancel_at_any_step_puts_the_host_back_into_service() {
             assert_eq!(model.hosts[HOST].is_standby, state.keeps_standby, "{event:?} at {at}");
             assert!(model.has_dead_watchdog || !state.keeps_standby, "{event:?} at {at}");
             assert!(model.hosts.values().all(|host| !host.is_off), "{event:?} at {at}");
+            assert_eq!(model.hosts[HOST].booting, 0, "{event:?} at {at}: the test VM cannot be removed yet");
         });
     }
 }

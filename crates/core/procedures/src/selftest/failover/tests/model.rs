@@ -16,7 +16,7 @@ pub(super) struct Host {
     pub(super) boots: u32,
     pub(super) is_off: bool,
     /// The ticks until it has booted, and until its watchdog fires.
-    booting: u32,
+    pub(super) booting: u32,
     starving: Option<u32>,
     /// The last attempt that it has accepted in this boot, and when.
     accepted: Option<(u32, u64)>,
