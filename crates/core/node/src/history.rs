@@ -60,7 +60,9 @@ pub fn record_arriving(status: &mut HostStatus, order: &Execute) {
 
 /// Records that a migration failed and left the resource as it was. Its recurring operations ended when it began.
 pub(crate) fn record_stay(status: &mut HostStatus, order: &Execute) {
-    forget_watches(history_of(status, order));
+    let history = history_of(status, order);
+    forget_watches(history);
+    failures::forget_degraded(history);
     drop_pending(status, order);
 }
 

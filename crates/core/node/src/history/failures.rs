@@ -27,6 +27,13 @@ pub(super) fn end_degraded(history: &mut ResourceHistory, order: &Execute) {
     }
 }
 
+/// Drops the "degraded" result of a monitor that has ended without a stop. The scheduler would take it for a monitor that still runs.
+pub(super) fn forget_degraded(history: &mut ResourceHistory) {
+    history
+        .operations
+        .retain(|_, record| record.interval_ms == 0 || !is_degraded(record.op_status, record.rc));
+}
+
 /// Raises an operation's fail count, and returns the attribute's name if it did. Probes are not counted: the state that they find
 /// is not the host's fault.
 pub(super) fn count_failure(
