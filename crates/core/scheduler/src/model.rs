@@ -168,8 +168,8 @@ pub struct Input<'a> {
     pub properties: Properties,
     /// Whether this run schedules any remote or guest nodes.
     pub(crate) decides_remote: bool,
-    /// Whether this run is for a running cluster, which leaves alone unjoined nodes and the resources tied to them.
-    pub(crate) is_live: bool,
+    /// Whether this run leaves alone unjoined nodes and the resources tied to them.
+    pub(crate) leaves_alone: bool,
     pub(crate) remote_history: RemoteHistory,
     /// The outermost resources that are left alone, and why.
     pub(crate) left_alone: Vec<(ResourceId, LeftAlone)>,

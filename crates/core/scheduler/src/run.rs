@@ -22,8 +22,7 @@ pub struct Options {
     pub utilization: bool,
     /// Secrets in the CIB may have been redacted. Do not treat that as a parameter change.
     pub sanitized: bool,
-    /// Schedule all remote nodes and guest nodes, as Pacemaker does. A running cluster leaves unjoined ones alone, and gives
-    /// a bundle's container the time to pull its image.
+    /// Schedule all remote nodes and guest nodes, as Pacemaker does. A running cluster leaves unjoined ones alone.
     pub remote_nodes: bool,
 }
 

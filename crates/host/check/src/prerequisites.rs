@@ -148,7 +148,7 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
             lines.warning(
                 Topic::Hosts,
                 format!(
-                    "the image of {id} is missing on {}, where a start has to pull it first",
+                    "the image of {id} is missing on {}, where a start has to pull it and can time out",
                     names(&hosts)
                 ),
                 format!("Run `{} pull {}` there", image.runtime.program(), image.name),
@@ -221,7 +221,7 @@ mod tests {
         });
         assert_eq!(
             findings(&Prerequisites { missing_images: hosts.into(), ..Prerequisites::default() }),
-            ["the image of web is missing on b, where a start has to pull it first"]
+            ["the image of web is missing on b, where a start has to pull it and can time out"]
         );
     }
 

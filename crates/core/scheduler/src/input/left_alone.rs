@@ -63,7 +63,7 @@ impl<'a> Cluster<'a> {
 
     /// Finds the resources that may run on unjoined nodes. Runs before any history is applied.
     pub(super) fn find_remote_history(&mut self) {
-        if !self.is_live {
+        if !self.leaves_alone {
             return;
         }
         let mut found = RemoteHistory::default();
@@ -90,7 +90,7 @@ impl<'a> Cluster<'a> {
     /// Returns the reason to leave a primitive alone, judging by its kind and its history.
     pub(super) fn reason_to_leave(&self, resource: ResourceId) -> Option<LeftAlone> {
         let known = self.rsc(resource);
-        if !self.is_live {
+        if !self.leaves_alone {
             return None;
         }
         if known.variant != Variant::Primitive {

@@ -105,7 +105,7 @@ fn unread(cib: &Cib, now: Seconds, options: Options) -> Input<'_> {
         next_change,
         properties,
         decides_remote: options.remote_nodes,
-        is_live: !options.remote_nodes,
+        leaves_alone: !options.remote_nodes,
         remote_history: RemoteHistory::default(),
         left_alone: Vec::new(),
         top: Vec::new(),

@@ -9,10 +9,6 @@ use super::rules::{NextChange, RuleInput};
 use crate::model::{Cluster, ConfiguredOperation, ResourceId};
 use crate::score;
 
-/// The minimum timeout of a container's start in a running cluster. The start pulls a missing image, for which the general defaults
-/// are too short.
-const CONTAINER_START_TIMEOUT_MS: u64 = 600_000;
-
 impl<'a> ConfiguredOperation<'a> {
     /// An operation of an implied resource.
     pub(super) fn implied(name: &str, interval_ms: u64, timeout: Option<&str>) -> ConfiguredOperation<'a> {
@@ -102,12 +98,6 @@ impl<'a> Cluster<'a> {
         if let Some(defaults) = self.operation_defaults() {
             nvpairs::unpack(defaults, "meta_attributes", None, &input, &mut next, &mut settings);
         }
-        let is_container = || self.replica_of(resource).is_some_and(|replica| replica.container == resource);
-        // A container has no operations of its own. Only a rule in `op_defaults` that names its agent sets its timeout.
-        let is_general =
-            || settings.get("timeout") == self.default_settings(task, interval_ms).get("timeout");
-        let may_pull = task == "start" && self.is_live && is_container() && is_general();
-        let least_ms = if may_pull { CONTAINER_START_TIMEOUT_MS } else { least_ms };
         if least_ms > 0
             && settings.get("timeout").and_then(|text| score::parse_milliseconds(text)) < Some(least_ms)
         {

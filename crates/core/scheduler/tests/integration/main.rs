@@ -1,7 +1,6 @@
 //! The scheduler on whole CIBs.
 
 mod bad_input;
-mod bundles;
 mod cases;
 mod cordon;
 mod cycles;
