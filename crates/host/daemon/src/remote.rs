@@ -35,8 +35,8 @@ struct Remote {
     session: String,
     /// Saves the session for the daemon's next run in the same boot.
     session_file: PathBuf,
-    /// The calls that wait for an operation's result, by transition key.
-    waiting: BTreeMap<String, oneshot::Sender<CallReply>>,
+    /// The calls that wait for an operation's result, by transition key, each with its session.
+    waiting: BTreeMap<String, (String, oneshot::Sender<CallReply>)>,
     /// For each resource, the number of the last call that ran an operation on it.
     last_calls: BTreeMap<String, u64>,
     /// The resources whose last start failed with "not installed".
@@ -178,6 +178,7 @@ impl Remote {
             Call::Check { .. } => Some((sender, CallReply::Done)),
             Call::Run { order, .. } => self.begin(&order, caller.number, sender).await,
         };
+        self.end_earlier_calls();
         if let Some((sender, answer)) = answer {
             let _ = sender.send(answer);
         }
@@ -189,6 +190,14 @@ impl Remote {
             mode: AttributeMode::Value,
         });
         tokio::spawn(self.request_queue.clone().relay(caller, own_request, answered));
+    }
+
+    /// Ends the calls of earlier sessions, because their hosts run no other operation of those resources meanwhile. That waits for a
+    /// call of the new session: until the cluster has recorded that session, it would take their end for a failure of this node.
+    fn end_earlier_calls(&mut self) {
+        for (_, (_, sender)) in self.waiting.extract_if(.., |_, (session, _)| *session != self.session) {
+            let _ = sender.send(CallReply::Disowned);
+        }
     }
 
     /// Passes an operation to the executor. If it is refused, returns `sender` with the refusal.
@@ -206,7 +215,7 @@ impl Remote {
             Err(why) => why,
             Ok(operation) => {
                 *last = number;
-                self.waiting.insert(order.transition_key.clone(), sender);
+                self.waiting.insert(order.transition_key.clone(), (self.session.clone(), sender));
                 self.ask_executor(wire::ExecutorRequest::Execute(operation)).await;
                 return None;
             }
@@ -257,7 +266,7 @@ impl Remote {
             }
             _ => return,
         };
-        if let Some(sender) = self.waiting.remove(&key) {
+        if let Some((_, sender)) = self.waiting.remove(&key) {
             let _ = sender.send(answer);
         }
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use hafen_rpc::frame::{self, HANDSHAKE_BYTES_MAXIMUM};
 use hafen_rpc::{Call, Caller, Open, Request, Response, RpcError, Welcome};
 use hafen_system::{Code, HostError};
+use rustix::net::sockopt;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use serde::de::DeserializeOwned;
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::calls::Hello;
+use crate::listener::keep_alive;
 use crate::released_texts::{self, OTHER_AUTHORITY, REFUSED_CERTIFICATE};
 use crate::request::{JoinReply, JoinRequest, PeerRefusal};
 use crate::tls::{Credentials, RPC_ALPN, pinned_client};
@@ -23,6 +25,9 @@ use crate::{pki, wire};
 
 /// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// With [`PeerClient::notice_loss`]: the interval of TCP's probes, and the time after which a silent connection ends.
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+const SILENCE_TIMEOUT_MS: u32 = 30_000;
 
 /// A connection to one host.
 pub struct PeerClient {
@@ -119,6 +124,19 @@ impl PeerClient {
             connection.complete_io(&mut bounded).map_err(failed)?;
         }
         Ok(Self { stream: StreamOwned::new(connection, bounded), label, welcome: None })
+    }
+
+    /// Makes a request fail soon after the other side has lost power or restarted, however long its timeout is.
+    ///
+    /// # Errors
+    ///
+    /// The kernel refuses an option of the socket.
+    pub fn notice_loss(&self) -> Result<(), HostError> {
+        let socket = &self.stream.sock.socket;
+        // Keepalive does not cover the time in which sent data is not acknowledged.
+        let limited = sockopt::set_tcp_user_timeout(socket, SILENCE_TIMEOUT_MS).map_err(io::Error::from);
+        let probed = limited.and_then(|()| keep_alive(socket, PROBE_INTERVAL, PROBE_INTERVAL));
+        probed.map_err(|error| failed(&self.label, &error))
     }
 
     /// Calls a method and returns its reply.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -238,11 +238,16 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
 
 /// A host that loses power closes no connection. Without keepalive, its idle sessions would keep their slots and helpers for ever.
 fn set_options(socket: &TcpStream) -> io::Result<()> {
-    sockopt::set_tcp_keepidle(socket, KEEPALIVE_IDLE)?;
-    sockopt::set_tcp_keepintvl(socket, KEEPALIVE_INTERVAL)?;
-    sockopt::set_tcp_keepcnt(socket, KEEPALIVE_PROBES)?;
-    sockopt::set_socket_keepalive(socket, true)?;
+    keep_alive(socket, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL)?;
     socket.set_nodelay(true)
+}
+
+/// Has the kernel probe a connection that has been idle for this long, and end it if the other side is gone.
+pub(crate) fn keep_alive(socket: impl AsFd, idle: Duration, interval: Duration) -> io::Result<()> {
+    sockopt::set_tcp_keepidle(&socket, idle)?;
+    sockopt::set_tcp_keepintvl(&socket, interval)?;
+    sockopt::set_tcp_keepcnt(&socket, KEEPALIVE_PROBES)?;
+    Ok(sockopt::set_socket_keepalive(&socket, true)?)
 }
 
 async fn serve(socket: TcpStream, slot: ConnectionSlot, shared: Arc<Shared>) -> io::Result<()> {

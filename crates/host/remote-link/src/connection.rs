@@ -53,7 +53,8 @@ impl RemoteConnection {
         let mut failed = HostError::input(format!("{} has no address", link.server), "");
         for address in resolve(&link.server, link.port)? {
             match PeerClient::open(config.clone(), 0, name.to_owned(), address, timeout) {
-                Ok(client) => return Ok(Box::new(client)),
+                // The resource's next operation waits behind this call, and its host is fenced if that never ends.
+                Ok(client) => return client.notice_loss().map(|()| Box::new(client)),
                 Err(error) => failed = error,
             }
         }

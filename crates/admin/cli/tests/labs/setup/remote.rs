@@ -11,7 +11,8 @@ const SERVICE: &str = r#"#!/bin/sh
 state=/run/$OCF_RESOURCE_INSTANCE.runs
 case $1 in
   meta-data) echo '<resource-agent name="service"><version>1.0</version><parameters><parameter name="word"/></parameters><actions/></resource-agent>' ;;
-  start) echo "$(hostname) $OCF_RESKEY_word" >>LOG; touch $state; attrd_updater -n serves -U "$(crm_node -n)" ;;
+  start) echo "$(hostname) $OCF_RESKEY_word" >>LOG; [ ! -e /run/starts-hang ] || exec sleep 600
+    touch $state; attrd_updater -n serves -U "$(crm_node -n)" ;;
   stop) rm -f $state ;;
   monitor) [ -e $state ] || exit 7 ;;
 esac
@@ -80,18 +81,25 @@ impl<'l> Fixture<'l> {
 
     /// Sends a start from an earlier session, like a formerly connected host with a leftover operation. Returns the output.
     fn start_in_another_session(&self) -> String {
-        let certificate = shell(self.lab, "host1", "crm_attribute -N host4 -n hafen-remote -G -q");
+        output_of(self.lab, "host1", &self.call(4, "earlier", Some("late"), "start"))
+    }
+
+    /// Returns the command with which host1 calls the lab's host with this number: for a service, or else for the connection.
+    fn call(&self, node: u32, session: &str, service: Option<&str>, task: &str) -> String {
+        let name = format!("host{node}");
+        let certificate = shell(self.lab, "host1", &format!("crm_attribute -N {name} -n hafen-remote -G -q"));
+        let (resource, provider, agent) =
+            service.map_or((&*name, "pacemaker", "remote"), |id| (id, "test", "service"));
         let order = serde_json::json!({
-            "host": 1, "place": "host4", "resource": "late", "class": "ocf", "provider": "test", "type": "service", "task": "start",
-            "interval_ms": 0, "timeout_ms": 5000, "operation_key": "late_start_0", "transition_key": "1:1:0:earlier", "parameters": {},
-            "meta": {"hafen_server": "10.77.0.4", "hafen_port": "3121", "hafen_certificate": certificate, "hafen_session": "earlier"},
-            "ordered_at": 0,
+            "host": 1, "place": service.map(|_| &name), "resource": resource, "class": "ocf", "provider": provider, "type": agent,
+            "task": task, "interval_ms": 0, "timeout_ms": 600_000, "operation_key": format!("{resource}_{task}_0"),
+            "transition_key": format!("1:1:0:{session}"), "parameters": {}, "ordered_at": 0,
+            "meta": {
+                "hafen_server": format!("10.77.0.{node}"), "hafen_port": "3121", "hafen_certificate": certificate,
+                "hafen_session": session,
+            },
         });
-        output_of(
-            self.lab,
-            "host1",
-            &format!("OCF_RESKEY_CRM_meta_hafen_order='{order}' hafen ocf remote-call start"),
-        )
+        format!("OCF_RESKEY_CRM_meta_hafen_order='{order}' hafen ocf remote-call {task}")
     }
 
     fn add_web(&self, node: &str) {
@@ -175,6 +183,42 @@ fn full_a_remote_node_runs_a_service_once_whatever_dies() {
         !shell(&lab, at, "hafen crm_resource --wait; hafen status").contains("left alone")
     });
     assert_eq!(fixture.starts().len(), 4, "{:?}", fixture.starts());
+}
+
+/// The host runs no other operation of a resource beside its call, and is fenced if one of those never ends.
+#[test]
+fn a_call_with_a_long_timeout_ends_with_its_session() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(3));
+    let fixture = Fixture::new(&lab, &place, 2);
+    does(&lab, "host3", &remote_line(&lab));
+    fixture.until("host1", "standby", str::is_empty);
+    does(&lab, "host1", "hafen crm resource stop host3 && hafen crm_resource --wait");
+    does(&lab, "host3", "touch /run/starts-hang");
+    let connection = |session, task| does(&lab, "host1", &fixture.call(3, session, None, task));
+    let begin = |session, service: &str| {
+        let (start, count) = (fixture.call(3, session, Some(service), "start"), fixture.starts().len());
+        shell(&lab, "host1", &format!("{start} >/run/{service} 2>&1 </dev/null &"));
+        until("the start has begun", || fixture.starts().len() > count);
+    };
+    let has_ended =
+        |service: &str| shell(&lab, "host1", &format!("cat /run/{service}")).contains("has restarted");
+
+    connection("one", "start");
+    begin("one", "first");
+    connection("two", "start");
+    connection("two", "monitor");
+    until("the call of the earlier session ends", || has_ended("first"));
+
+    // Without its links, the node closes no connection when it loses power.
+    begin("two", "second");
+    does(&lab, "host3", "ip -o link | cut -d: -f2 | cut -d@ -f1 | grep eth | xargs -I{} ip link set {} down");
+    lab.power().off("host3").expect("off");
+    lab.power().on("host3").expect("on");
+    until("the call to the restarted node ends", || has_ended("second"));
 }
 
 #[test]

@@ -6,7 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::LEFT_RUNNING;
-use hafen_cib::Cib;
 use hafen_protocol::message::{Execute, FenceResult, Message};
 use hafen_protocol::{HostId, MemberId};
 
@@ -46,14 +45,6 @@ impl Deadlines {
     pub(super) fn orders_timeout(&self, now_ms: u64) -> Option<u64> {
         (!self.awaiting_since.is_empty()).then_some(now_ms + ANSWER_MARGIN_MS / 4)
     }
-}
-
-/// Returns the longest timeout of the operations that change the state of a resource, or of one of its instances.
-fn longest_timeout_ms(cib: &Cib, instance: &str) -> u64 {
-    let id = instance.split_once(':').map_or(instance, |(id, _)| id);
-    let Some(resource) = cib.resource(id) else { return 0 };
-    let timeouts = ["start", "stop", "promote", "demote"].map(|name| resource.operation_timeout_ms(name, 0));
-    timeouts.into_iter().max().unwrap_or(0)
 }
 
 impl Node {
@@ -188,12 +179,7 @@ impl Node {
             for order in record.status.orders().filter(is_awaited) {
                 let since = before.get(&order.transition_key).copied().unwrap_or(now_ms);
                 self.duties.deadlines.awaiting_since.insert(order.transition_key.clone(), since);
-                // A call to a remote node that has since restarted runs until its timeout, and this order waits behind it.
-                let queued_ms = match order.remote_node {
-                    Some(_) => longest_timeout_ms(self.replica.cib(), &order.resource),
-                    None => 0,
-                };
-                if now_ms > since + queued_ms + order.timeout_ms + ANSWER_MARGIN_MS {
+                if now_ms > since + order.timeout_ms + ANSWER_MARGIN_MS {
                     overdue.push((
                         host,
                         record.incarnation,
@@ -208,18 +194,5 @@ impl Node {
                 self.duties.deadlines.declared.insert(host);
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_order_may_wait_behind_the_slowest_operation_of_its_resource() {
-        let xml = r#"<cib><configuration><resources><primitive id="db" class="ocf" provider="heartbeat" type="pgsql">
-            <operations><op id="o" name="start" interval="0" timeout="600s"/></operations></primitive></resources></configuration></cib>"#;
-        let cib = Cib::parse(xml).expect("a CIB");
-        assert_eq!(["db", "db:1", "deleted"].map(|id| longest_timeout_ms(&cib, id)), [600_000, 600_000, 0]);
     }
 }
