@@ -1,4 +1,4 @@
-//! Checks of what resources need on the hosts, and Hafen does not set up: the images of bundles, and a route for Xen's migration.
+//! Checks of what resources need on the hosts: the images of bundles, and a route for Xen's migration.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -94,7 +94,7 @@ fn log_in(host: &Host, name: &str, address: Option<IpAddr>) -> Result<(), String
 }
 
 /// Returns the ID and the image of each bundle.
-fn bundles(cib: &Cib) -> impl Iterator<Item = (&str, ContainerImage)> {
+pub fn bundles(cib: &Cib) -> impl Iterator<Item = (&str, ContainerImage)> {
     cib.top_resources().filter_map(|bundle| {
         let (runtime, container) = [ContainerRuntime::Podman, ContainerRuntime::Docker]
             .into_iter()
@@ -151,7 +151,11 @@ pub(crate) fn judge(found: &Prerequisites, cib: &Cib, lines: &mut CheckResults) 
                     "the image of {id} is missing on {}, where a start has to pull it and can time out",
                     names(&hosts)
                 ),
-                format!("Run `{} pull {}` there", image.runtime.program(), image.name),
+                format!(
+                    "Hafen tries to pull it. If this stays, run `{} pull {}` there to see why",
+                    image.runtime.program(),
+                    image.name
+                ),
             );
         }
     }

@@ -21,6 +21,7 @@ mod error;
 mod executor;
 mod fallback_links;
 mod guest_watch;
+mod image_watch;
 mod log;
 mod membership_watch;
 mod memory;

@@ -30,6 +30,7 @@ use crate::copies::CopySearch;
 use crate::error::DaemonError;
 use crate::executor::{self, Link};
 use crate::guest_watch::GuestWatch;
+use crate::image_watch::ImageWatch;
 use crate::log::EventLog;
 use crate::membership_watch::MembershipWatch;
 use crate::memory::{Memory, next_incarnation};
@@ -174,6 +175,7 @@ struct Shell {
     deferred: Vec<(u64, manual_fence::ManualFenceConfirmation)>,
     membership_watch: MembershipWatch,
     vm_watch: VmWatch,
+    images: ImageWatch,
     chains: ChainWatch,
     guests: GuestWatch,
     copies: CopySearch,
@@ -241,6 +243,7 @@ impl Shell {
             deferred: Vec::new(),
             membership_watch: MembershipWatch::start(config),
             vm_watch: VmWatch::new(config),
+            images: ImageWatch::new(config),
             guests: GuestWatch::start(config),
             copies,
             site: SiteWatch::new(config),
@@ -299,6 +302,7 @@ impl Shell {
             self.check_membership();
             self.chains.poll(&self.node);
             self.vm_watch.poll(&self.node);
+            self.images.poll(&self.node);
             self.metrics.poll(&self.node);
             self.site.poll(&self.node);
             self.follow_shutdown();

@@ -45,7 +45,7 @@ impl<T: Send + 'static> Task<T> {
         self.0.is_some()
     }
 
-    fn is_running(&self) -> bool {
+    pub(crate) fn is_running(&self) -> bool {
         self.0.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 

@@ -52,6 +52,16 @@ END
 chmod +x /usr/sbin/docker
 "#;
 
+/// Script that puts a registry in front of podman. The agent's pull fails as after its timeout, and any other waits for a file.
+const SLOW_REGISTRY: &str = r#"cat >/usr/sbin/podman <<'END'
+#!/bin/sh
+[ "$1" = pull ] || exec /usr/bin/podman "$@"
+[ -z "$OCF_RESOURCE_INSTANCE" ] || exit 1
+touch /run/pulling
+timeout 300 sh -c 'until [ -e /run/downloaded ]; do sleep 0.1; done' && /usr/bin/podman tag localhost/small "$4"
+END
+chmod +x /usr/sbin/podman"#;
+
 const BUNDLE: &str = r#"primitive db ocf:test:db op monitor interval=2s timeout=5s op monitor interval=1s timeout=5s role=Promoted
 bundle box podman image=localhost/small replicas=2 promoted-max=1 \
   network ip-range-start=10.77.0.101 host-netmask=24 port-mapping id=box-http port=80 \
@@ -195,6 +205,41 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
         assert_eq!(fixture.containers(host), "");
         assert!(!shell(&lab, host, "ip address").contains("10.77.0.10"));
     }
+}
+
+#[test]
+fn an_image_is_pulled_wherever_its_bundle_may_run_and_a_start_that_lacked_it_is_repeated() {
+    if !can_hold_a_lab() || !has_podman() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(3));
+    let fixture = Fixture::new(&lab, &place, 3, 3);
+    for host in ["host1", "host2", "host3"] {
+        does(&lab, host, SLOW_REGISTRY);
+    }
+    let bundle = |id: &str| {
+        let text = format!("bundle {id} podman image=localhost/{id} run-command=\"httpd -f\"\n");
+        format!(
+            "{text}location {id}-there {id} 100: host1\nlocation {id}-not {id} rule -inf: '#uname' eq host3\n"
+        )
+    };
+    let runs_on_host1 =
+        |id: &str| until(id, || fixture.containers("host1").contains(&format!("{id}-podman-0")));
+
+    // Nothing starts on host2, which gets the image for a failover.
+    does(&lab, "host1", "podman tag localhost/small localhost/spare");
+    does(&lab, "host2", "touch /run/downloaded");
+    fixture.configure(&bundle("spare"));
+    runs_on_host1("spare");
+    fixture.until("host2", "podman images --format '{{.Repository}}'", |all| all.contains("localhost/spare"));
+    assert!(!does(&lab, "host1", "hafen status --json").contains("failed to pull image"));
+
+    fixture.configure(&bundle("late"));
+    fixture.until("host1", "hafen status --json", |status| status.contains("failed to pull image"));
+    does(&lab, "host1", "touch /run/downloaded");
+    runs_on_host1("late");
+    assert_eq!(shell(&lab, "host3", "ls /run/pulling 2>/dev/null"), "");
 }
 
 #[test]
