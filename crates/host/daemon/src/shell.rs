@@ -45,6 +45,7 @@ mod dispatch;
 mod leaving;
 mod load;
 mod manual_fence;
+mod membership;
 mod settings;
 mod task_requests;
 mod tasks;
@@ -182,10 +183,7 @@ struct Shell {
     site: SiteWatch,
     probes: Probes,
     tasks: tasks::Tasks,
-    /// The last value of `Input::Removed` that the node got.
-    removed: bool,
-    /// Whether the node had quorum at the last check.
-    quorate: bool,
+    last_check: membership::LastCheck,
     clients: mpsc::Receiver<ClientEvent>,
     /// The clients that wait for a reply, by request number, each with its connection's number.
     askers: BTreeMap<u64, (u64, ReplyTo)>,
@@ -249,8 +247,7 @@ impl Shell {
             site: SiteWatch::new(config),
             probes: Probes::start(config),
             tasks,
-            removed: false,
-            quorate: false,
+            last_check: membership::LastCheck::default(),
             clients,
             askers: BTreeMap::new(),
             last_request: 0,
@@ -320,22 +317,6 @@ impl Shell {
         }
         self.guests.poll(&self.node, instant);
         self.resume_deferred(instant);
-    }
-
-    /// Notifies the node if this host's removal status has changed, and triggers a membership check after a loss of quorum.
-    fn check_membership(&mut self) {
-        let removed = self.membership_watch.is_removed();
-        if std::mem::replace(&mut self.removed, removed) != removed {
-            self.feed(Input::Removed(removed));
-        }
-        let half_has_quorum = self.membership_watch.half_has_quorum();
-        if self.node.half_has_quorum() != half_has_quorum {
-            self.feed(Input::HalfHasQuorum(half_has_quorum));
-        }
-        let quorate = self.node.quorate();
-        if std::mem::replace(&mut self.quorate, quorate) && !quorate {
-            self.membership_watch.hurry();
-        }
     }
 
     /// Executes the node's outputs. If some remain, returns how long to wait before continuing.
