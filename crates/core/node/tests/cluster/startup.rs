@@ -103,3 +103,22 @@ fn the_status_names_the_way_out_if_a_missing_host_cannot_be_fenced() {
     world.until("c runs", |world| running_on(world, "c").len() == 1);
     assert!(!world.status(2).advice.contains(&confirm));
 }
+
+#[test]
+fn a_host_that_boots_while_the_member_that_must_fence_it_hangs_is_not_fenced() {
+    let only_host2 = r#"<rsc_location id="not-1" rsc="switch" node="host1" score="-INFINITY"/>"#;
+    for boots in [true, false] {
+        let mut world = restarted(cluster(only_host2), &[]);
+        world.pass(18_000);
+        assert!(world.node(1).is_coordinator() && fencings(&world) == 0, "{}", world.story());
+        world.hang(2);
+        world.until("the fencing is ordered", |world| fencings(world) == 1);
+        if boots {
+            world.boot(HostId(3));
+        }
+        world.pass(3_000);
+        world.resume(2);
+        world.until("c runs", |world| running_on(world, "c").len() == 1);
+        assert_eq!(running_on(&world, "c") == [3], boots, "{}", world.story());
+    }
+}

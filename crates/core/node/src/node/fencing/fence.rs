@@ -23,6 +23,8 @@ use crate::replica::{FenceEntry, HostState};
 
 /// The age from which an order to fence a host at the start of the cluster is given again instead of carried out, in milliseconds.
 const LATE_ORDER_MS: u64 = 1_000;
+/// The difference between two hosts' clocks from which `hafen check` warns, in milliseconds.
+const CLOCK_TOLERANCE_MS: u64 = 1_000;
 
 impl FenceEntry {
     /// Whether this fencing proves that its target is off. An operator's confirmation (an entry without levels) counts whatever
@@ -364,16 +366,16 @@ impl Node {
         self.outputs.push_back(Output::Fence(Box::new(start)));
     }
 
-    /// Whether this member's own order to fence a host that it has never seen comes back late. The view in which that host has
-    /// joined may then be the next input. Only a first attempt is dropped, so that a slow daemon still fences.
+    /// Whether an order to fence a host that was never seen arrives late. The view in which that host has joined may then be the
+    /// next input. Only a first attempt is dropped, so that a member with a slow daemon or a wrong clock still fences.
     fn is_late_startup_fencing(&self, start: &FenceStart) -> bool {
         let is_unseen =
             self.replica.hosts.get(&start.target).is_some_and(|one| *one.state() == HostState::Unseen);
+        let tolerance_ms = if self.is_coordinator() { 0 } else { CLOCK_TOLERANCE_MS };
         is_unseen
             && start.origin.is_none()
-            && self.is_coordinator()
             && !self.fencer.has_failed(start.target)
-            && self.now.wall_ms > start.wall_ms + LATE_ORDER_MS
+            && self.now.wall_ms > start.wall_ms + LATE_ORDER_MS + tolerance_ms
     }
 
     /// Whether this host has lost quorum since it was ordered to fence another. A host that is cut off gets the order late. The
