@@ -247,6 +247,7 @@ impl Engine {
     fn request(&mut self, now: Now, request: ExecutorRequest) {
         match request {
             ExecutorRequest::Hello { .. }
+            | ExecutorRequest::Abort { .. }
             | ExecutorRequest::Metadata { .. }
             | ExecutorRequest::Report { .. } => {}
             ExecutorRequest::Execute(operation) => self.accept(now, operation),

@@ -43,6 +43,9 @@ pub enum ExecutorRequest {
     /// Run a resource's recurring monitor now. There is no reply. Only for an executor whose welcome has `knows_monitor_now`,
     /// because an unknown request ends the connection.
     MonitorNow { resource: String },
+    /// Kill the agent of the operation with this key, if it runs. The operation then fails. Only for an executor whose welcome has
+    /// `knows_abort`.
+    Abort { transition_key: String },
     /// Erase the history of a resource, or of one of its tasks. This cancels the recurring operations that it covers.
     ForgetResource {
         resource: String,
@@ -155,6 +158,9 @@ pub enum ExecutorEvent {
         /// Whether the executor knows [`ExecutorRequest::MonitorNow`].
         #[serde(default)]
         knows_monitor_now: bool,
+        /// Whether the executor knows [`ExecutorRequest::Abort`].
+        #[serde(default)]
+        knows_abort: bool,
     },
     /// The only event of a rejected connection.
     Rejected { reason: String },
@@ -360,10 +366,13 @@ mod tests {
     }
 
     #[test]
-    fn an_older_executor_does_not_know_monitor_now() {
+    fn an_older_executor_does_not_know_later_requests() {
         let text = r#"{"event":"welcome","protocol":1,"executor_pid":2,"boot_id":"b","recovered":[],"journal_records_lost":0}"#;
         let welcome: ExecutorEvent = serde_json::from_str(text).expect("an event");
-        assert!(matches!(welcome, ExecutorEvent::Welcome { knows_monitor_now: false, .. }));
+        assert!(matches!(
+            welcome,
+            ExecutorEvent::Welcome { knows_monitor_now: false, knows_abort: false, .. }
+        ));
     }
 
     #[test]

@@ -2,22 +2,27 @@
 //! operations to the same executor that hosts use. It accepts operations only from the session that connected last. Otherwise a
 //! host that has lost the connection could still start resources here.
 
+mod changes;
 mod request_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::PathBuf;
+use std::time::Instant;
 
 use hafen_agent_runner::OcfExitCode;
 use hafen_api::{AttributeMode, Request};
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
+use hafen_operation_name::OperationName;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_remote_link::{Call, CallReply, Caller, RemotePort};
 use hafen_system::{HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
+use tokio::time::sleep_until;
 
+use self::changes::Changes;
 use self::request_queue::RequestQueue;
 use crate::DaemonError;
 use crate::executor::{self, Link, TaggedRequest};
@@ -39,6 +44,7 @@ struct Remote {
     waiting: BTreeMap<String, (String, oneshot::Sender<CallReply>)>,
     /// For each resource, the number of the last call that ran an operation on it.
     last_calls: BTreeMap<String, u64>,
+    changes: Changes,
     /// The resources whose last start failed with "not installed".
     not_installed: BTreeSet<String>,
     /// The time of the shutdown request, in seconds since the Unix epoch.
@@ -118,14 +124,21 @@ impl Remote {
             session_file,
             waiting: BTreeMap::new(),
             last_calls: BTreeMap::new(),
+            changes: Changes::default(),
             not_installed: BTreeSet::new(),
             leaving: None,
         })
     }
 
-    /// Handles the next call, executor event or shutdown signal.
+    /// Handles the next call, executor event, abort or shutdown signal.
     async fn step(&mut self, leave: Option<&mut Signal>) {
+        let next_abort = self.changes.next_abort();
         tokio::select! {
+            Some(()) = async { sleep_until(next_abort?.into()).await; Some(()) } => {
+                for transition_key in self.changes.take_due_aborts(Instant::now()) {
+                    self.ask_executor(wire::ExecutorRequest::Abort { transition_key }).await;
+                }
+            }
             Some((call, caller)) = self.port.calls.recv() => self.called(call, caller).await,
             Some(event) = self.link.events.recv() => self.executor_event(event).await,
             Some(()) = async { leave?.recv().await } => {
@@ -215,6 +228,7 @@ impl Remote {
             Err(why) => why,
             Ok(operation) => {
                 *last = number;
+                self.changes.begin(order, Instant::now());
                 self.waiting.insert(order.transition_key.clone(), (self.session.clone(), sender));
                 self.ask_executor(wire::ExecutorRequest::Execute(operation)).await;
                 return None;
@@ -238,10 +252,23 @@ impl Remote {
         (result.rc, result.op_status)
     }
 
+    fn reply_for(&mut self, result: OperationResult) -> CallReply {
+        let (rc, op_status) = self.outcome(&result);
+        let OperationResult { order, exit_reason, output, .. } = result;
+        self.changes.ended(&order, (rc, op_status) == (0, 0));
+        if order.task == OperationName::Monitor && self.changes.is_half_done(&order.resource) {
+            let reason =
+                "its last operation did not finish, and the host that had ordered it was lost".to_owned();
+            return CallReply::Ended { rc: i32::from(OcfExitCode::ERROR.0), op_status: 0, reason, output };
+        }
+        CallReply::Ended { rc, op_status, reason: exit_reason, output }
+    }
+
     /// Handles an event of the executor. A result that no call waits for is reported again when its host repeats the call.
     async fn executor_event(&mut self, event: LinkEvent) {
         let (key, answer) = match event {
-            LinkEvent::Connected { connection, results, .. } => {
+            LinkEvent::Connected { connection, accepted, results, .. } => {
+                self.changes.resume(&accepted);
                 self.connection = Some(connection);
                 for result in results {
                     self.ask_executor(wire::ExecutorRequest::Acknowledge { sequence: result.sequence }).await;
@@ -255,13 +282,10 @@ impl Remote {
             }
             LinkEvent::Ended(result) => {
                 self.ask_executor(wire::ExecutorRequest::Acknowledge { sequence: result.sequence }).await;
-                let (rc, op_status) = self.outcome(&result);
-                (
-                    result.order.transition_key,
-                    CallReply::Ended { rc, op_status, reason: result.exit_reason, output: result.output },
-                )
+                (result.order.transition_key.clone(), self.reply_for(*result))
             }
             LinkEvent::Refused { transition_key, reason, .. } => {
+                self.changes.refused(&transition_key);
                 (transition_key, CallReply::Refused { why: reason })
             }
             _ => return,

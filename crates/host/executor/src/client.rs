@@ -45,12 +45,17 @@ pub struct ExecutorWelcome {
     /// Records of the journal that could not be read.
     pub journal_records_lost: u64,
     knows_monitor_now: bool,
+    knows_abort: bool,
 }
 
 impl ExecutorWelcome {
     /// Whether this executor knows a request. One of an earlier release would end the connection.
     pub fn knows(&self, request: &ExecutorRequest) -> bool {
-        self.knows_monitor_now || !matches!(request, ExecutorRequest::MonitorNow { .. })
+        match request {
+            ExecutorRequest::MonitorNow { .. } => self.knows_monitor_now,
+            ExecutorRequest::Abort { .. } => self.knows_abort,
+            _ => true,
+        }
     }
 }
 
@@ -75,9 +80,16 @@ pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, Exe
             recovered,
             journal_records_lost,
             knows_monitor_now,
+            knows_abort,
         } => {
-            let welcome =
-                ExecutorWelcome { executor_pid, boot_id, recovered, journal_records_lost, knows_monitor_now };
+            let welcome = ExecutorWelcome {
+                executor_pid,
+                boot_id,
+                recovered,
+                journal_records_lost,
+                knows_monitor_now,
+                knows_abort,
+            };
             Ok((sender, receiver, welcome))
         }
         ExecutorEvent::Rejected { reason } => Err(ClientError::Rejected(reason)),

@@ -1,5 +1,5 @@
 //! Ends the agents that a lost executor left running, before any new one starts. Otherwise an old agent could still act on a
-//! resource beside a new one, such as a start that completes after the stop.
+//! resource beside a new one, such as a start that completes after the stop. Also ends a single agent on request.
 
 use std::io;
 use std::thread::sleep;
@@ -49,6 +49,17 @@ pub fn end_left_processes(state: &JournalState) -> io::Result<Vec<u32>> {
         }
     }
     Ok(left.into_iter().map(|run| run.pid).collect())
+}
+
+/// Kills the agent of the operation with this transition key, if it runs.
+pub(crate) fn abort(state: &JournalState, transition_key: &str) {
+    let is_meant = |run: &&AgentRun| {
+        state.operations.get(&run.call_id).is_some_and(|one| one.transition_key == transition_key)
+    };
+    for run in state.runs.values().filter(is_meant).filter(|run| is_left(run).unwrap_or(false)) {
+        tracing::warn!(transition_key, "aborting an operation on request");
+        let _ = kill_group(run.pid, Signal::KILL);
+    }
 }
 
 fn kill_wait(state: &JournalState) -> Duration {

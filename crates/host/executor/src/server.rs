@@ -78,6 +78,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
         recovered: recovered.clone(),
         journal_records_lost: replay.records_lost,
         knows_monitor_now: true,
+        knows_abort: true,
     };
     log_recovered(&recovered);
     hafen_sys::raise_thread_priority();
@@ -250,6 +251,9 @@ impl Shell {
                 match request {
                     ExecutorRequest::Metadata { request_id, agent } => {
                         self.start_metadata(id, request_id, &agent)
+                    }
+                    ExecutorRequest::Abort { transition_key } => {
+                        crate::recovery::abort(self.engine.state(), &transition_key);
                     }
                     ExecutorRequest::Report {
                         allow_watchdog,

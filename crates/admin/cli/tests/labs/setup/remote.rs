@@ -222,6 +222,39 @@ fn a_call_with_a_long_timeout_ends_with_its_session() {
 }
 
 #[test]
+fn a_node_is_not_fenced_when_its_host_dies_during_a_slow_start() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(3));
+    let fixture = Fixture::new(&lab, &place, 2);
+    does(&lab, "host1", "crm_attribute -n stonith-action -v off");
+    does(&lab, "host3", &remote_line(&lab));
+    does(&lab, "host1", "hafen node online host3");
+    let status = fixture.until("host1", "online", str::is_empty);
+    let holder = status["remote_nodes"][0]["host"].as_str().expect("a host");
+    let other = if holder == "host1" { "host2" } else { "host1" };
+    does(&lab, "host3", "touch /run/starts-hang");
+    let web = "primitive web ocf:test:service op start timeout=600s op monitor interval=1s timeout=10s";
+    does(
+        &lab,
+        "host1",
+        &format!("printf '{web}\\nlocation there web 100: host3\\n' | hafen crm configure load update -"),
+    );
+    until("the start has begun", || !shell(&lab, "host3", "pgrep -fx 'sleep 600'").is_empty());
+    does(&lab, "host3", "rm /run/starts-hang");
+    lab.power().off(holder).expect("off");
+
+    until("it starts again", || fixture.starts().len() == 2);
+    let events = does(&lab, other, "hafen events");
+    assert!(!events.contains("fences host3"), "{events}");
+    assert!(events.contains("stop web"), "what the first start left is stopped: {events}");
+    fixture.until(other, "online", |place| place == "host3");
+    assert_eq!(shell(&lab, "host3", "pgrep -fx 'sleep 600'"), "");
+}
+
+#[test]
 fn a_guest_node_that_does_not_answer_is_restarted_with_its_machine() {
     if !can_hold_a_lab() {
         return;
