@@ -6,18 +6,20 @@ mod changes;
 mod request_queue;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::time::Instant;
+use std::{fs, thread};
 
 use hafen_agent_runner::OcfExitCode;
 use hafen_api::{AttributeMode, Request};
+use hafen_check::prerequisites::find_missing_images;
 use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
 use hafen_operation_name::OperationName;
+use hafen_peer::calls::FindMissingImages;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_remote_link::{Call, CallReply, Caller, RemotePort};
-use hafen_system::{HostError, Paths};
+use hafen_system::{Host, HostError, Paths};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep_until;
@@ -26,6 +28,7 @@ use self::changes::Changes;
 use self::request_queue::RequestQueue;
 use crate::DaemonError;
 use crate::executor::{self, Link, TaggedRequest};
+use crate::image_watch::pull;
 
 /// Placeholder session while the node runs resources and its connection moves to another host.
 const BETWEEN_HOSTS: &str = "-";
@@ -100,6 +103,24 @@ async fn serve(mut remote: Remote) -> Result<(), DaemonError> {
     Ok(())
 }
 
+/// Answers a call with the result of slow work. That gets a thread of its own, since the runtime's end would wait for its pool.
+fn answer_in_background(
+    caller: Caller,
+    work: impl FnOnce(&Host) -> Result<CallReply, HostError> + Send + 'static,
+) {
+    let (sender, result) = oneshot::channel();
+    let _ = thread::Builder::new().spawn(move || {
+        let _ = sender.send(Host::this(Paths::default()).and_then(|host| work(&host)));
+    });
+    tokio::spawn(async move {
+        if let Ok(result) = result.await {
+            caller
+                .answer(&result.unwrap_or_else(|error| CallReply::Refused { why: error.to_string() }))
+                .await;
+        }
+    });
+}
+
 impl Remote {
     fn start(port: Result<RemotePort, HostError>) -> Result<Self, DaemonError> {
         let paths = Paths::default();
@@ -172,6 +193,17 @@ impl Remote {
         let answer = match call {
             Call::Ping => return caller.answer(&CallReply::Done).await,
             Call::Enter { node } => return drop(tokio::spawn(caller.relay_to(node))),
+            Call::FindMissingImages { images } => {
+                return answer_in_background(caller, move |host| {
+                    let images = find_missing_images(host, FindMissingImages { images })?;
+                    Ok(CallReply::MissingImages { images })
+                });
+            }
+            Call::Pull { image } => {
+                return answer_in_background(caller, move |host| {
+                    pull(host, &image).map(|()| CallReply::Done)
+                });
+            }
             Call::Trust { authorities } => {
                 let refusal = |error: HostError| CallReply::Refused { why: error.to_string() };
                 return caller

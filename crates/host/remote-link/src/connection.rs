@@ -1,10 +1,12 @@
 //! The blocking client with which a host calls a remote node.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
 use hafen_api::{ErrorCode, Failure, Reply, Request};
+use hafen_peer::request::facts::ContainerImage;
 use hafen_peer::{PeerAccess, PeerClient, timed_out, wire};
 use hafen_protocol::remote::Link;
 use hafen_system::network::resolve;
@@ -95,8 +97,28 @@ impl RemoteConnection {
         Ok(answer)
     }
 
+    /// Returns those of the images that the node would have to pull.
+    ///
+    /// # Errors
+    ///
+    /// The connection breaks, as it does with a node that does not know this call.
+    pub fn find_missing_images(
+        mut self,
+        images: BTreeSet<ContainerImage>,
+        timeout: Duration,
+    ) -> Result<BTreeSet<ContainerImage>, HostError> {
+        match self.exchange(&Call::FindMissingImages { images }, timeout)? {
+            CallReply::MissingImages { images } => Ok(images),
+            other => done(other).map(|()| BTreeSet::new()),
+        }
+    }
+
     /// Makes a call that belongs to no session.
-    pub(super) fn call_without_session(self, call: &Call, timeout: Duration) -> Result<(), HostError> {
+    ///
+    /// # Errors
+    ///
+    /// The node refuses the call, or does not answer within `timeout`.
+    pub fn call_without_session(self, call: &Call, timeout: Duration) -> Result<(), HostError> {
         let refusal = |_| {
             Reply::Failed(Failure {
                 kind: ErrorCode::Invalid,

@@ -10,7 +10,10 @@ pub mod container;
 pub mod nodes;
 mod port;
 
+use std::collections::BTreeSet;
+
 use hafen_api::Request;
+use hafen_peer::request::facts::ContainerImage;
 use hafen_protocol::message::Execute;
 use serde::{Deserialize, Serialize};
 
@@ -52,6 +55,10 @@ pub enum Call {
         /// Their certificates, as PEM.
         authorities: String,
     },
+    /// Asks which of these images the node would have to pull.
+    FindMissingImages { images: BTreeSet<ContainerImage> },
+    /// Pulls an image.
+    Pull { image: ContainerImage },
 }
 
 /// A remote node's message during a call.
@@ -73,6 +80,9 @@ pub enum CallReply {
         reason: String,
         /// The tail of the agent's output.
         output: String,
+    },
+    MissingImages {
+        images: BTreeSet<ContainerImage>,
     },
     /// The session is not the node's current one.
     Disowned,

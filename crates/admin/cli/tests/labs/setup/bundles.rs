@@ -243,6 +243,33 @@ fn an_image_is_pulled_wherever_its_bundle_may_run_and_a_start_that_lacked_it_is_
 }
 
 #[test]
+fn an_image_is_pulled_on_a_remote_node_once_its_bundle_may_run_there() {
+    if !can_hold_a_lab() || !has_podman() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(3));
+    let fixture = Fixture::new(&lab, &place, 2, 3);
+    does(&lab, "host3", SLOW_REGISTRY);
+    does(&lab, "host3", &join_line(&does(&lab, "host1", "hafen token --remote")));
+    does(&lab, "host1", "hafen node online host3");
+    does(&lab, "host1", "podman tag localhost/small localhost/banned");
+    // The pulls follow the order of the bundles.
+    fixture.configure(
+        r#"bundle banned podman image=localhost/banned run-command="httpd -f"
+location banned-there banned 100: host1
+location banned-not banned -inf: host3
+bundle late podman image=localhost/late run-command="httpd -f"
+location late-only late rule -inf: '#uname' ne host3
+"#,
+    );
+    fixture.until("host1", "hafen status --json", |status| status.contains("failed to pull image"));
+    does(&lab, "host3", "touch /run/downloaded");
+    until("it runs", || fixture.containers("host3").contains("late-podman-0"));
+    assert!(!does(&lab, "host3", "podman images").contains("localhost/banned"));
+}
+
+#[test]
 fn full_containers_run_on_a_remote_node_and_without_a_primitive() {
     if !can_hold_a_lab() || !has_podman() {
         return;
