@@ -2,8 +2,8 @@
 //! operations to the same executor that hosts use. It accepts operations only from the session that connected last. Otherwise a
 //! host that has lost the connection could still start resources here.
 
-mod changes;
 mod request_queue;
+mod running;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -24,8 +24,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::sleep_until;
 
-use self::changes::Changes;
 use self::request_queue::RequestQueue;
+use self::running::Running;
 use crate::DaemonError;
 use crate::executor::{self, Link, TaggedRequest};
 use crate::image_watch::pull;
@@ -47,7 +47,7 @@ struct Remote {
     waiting: BTreeMap<String, (String, oneshot::Sender<CallReply>)>,
     /// For each resource, the number of the last call that ran an operation on it.
     last_calls: BTreeMap<String, u64>,
-    changes: Changes,
+    running: Running,
     /// The resources whose last start failed with "not installed".
     not_installed: BTreeSet<String>,
     /// The time of the shutdown request, in seconds since the Unix epoch.
@@ -145,7 +145,7 @@ impl Remote {
             session_file,
             waiting: BTreeMap::new(),
             last_calls: BTreeMap::new(),
-            changes: Changes::default(),
+            running: Running::default(),
             not_installed: BTreeSet::new(),
             leaving: None,
         })
@@ -153,10 +153,10 @@ impl Remote {
 
     /// Handles the next call, executor event, abort or shutdown signal.
     async fn step(&mut self, leave: Option<&mut Signal>) {
-        let next_abort = self.changes.next_abort();
+        let next_abort = self.running.next_abort();
         tokio::select! {
             Some(()) = async { sleep_until(next_abort?.into()).await; Some(()) } => {
-                for transition_key in self.changes.take_due_aborts(Instant::now()) {
+                for transition_key in self.running.take_due_aborts(Instant::now()) {
                     self.ask_executor(wire::ExecutorRequest::Abort { transition_key }).await;
                 }
             }
@@ -260,7 +260,7 @@ impl Remote {
             Err(why) => why,
             Ok(operation) => {
                 *last = number;
-                self.changes.begin(order, Instant::now());
+                self.running.begin(order, Instant::now());
                 self.waiting.insert(order.transition_key.clone(), (self.session.clone(), sender));
                 self.ask_executor(wire::ExecutorRequest::Execute(operation)).await;
                 return None;
@@ -287,8 +287,8 @@ impl Remote {
     fn reply_for(&mut self, result: OperationResult) -> CallReply {
         let (rc, op_status) = self.outcome(&result);
         let OperationResult { order, exit_reason, output, .. } = result;
-        self.changes.ended(&order, (rc, op_status) == (0, 0));
-        if order.task == OperationName::Monitor && self.changes.is_half_done(&order.resource) {
+        self.running.ended(&order, (rc, op_status) == (0, 0));
+        if order.task == OperationName::Monitor && self.running.is_half_done(&order.resource) {
             let reason =
                 "its last operation did not finish, and the host that had ordered it was lost".to_owned();
             return CallReply::Ended { rc: i32::from(OcfExitCode::ERROR.0), op_status: 0, reason, output };
@@ -300,7 +300,7 @@ impl Remote {
     async fn executor_event(&mut self, event: LinkEvent) {
         let (key, answer) = match event {
             LinkEvent::Connected { connection, accepted, results, .. } => {
-                self.changes.resume(&accepted);
+                self.running.resume(&accepted);
                 self.connection = Some(connection);
                 for result in results {
                     self.ask_executor(wire::ExecutorRequest::Acknowledge { sequence: result.sequence }).await;
@@ -317,7 +317,7 @@ impl Remote {
                 (result.order.transition_key.clone(), self.reply_for(*result))
             }
             LinkEvent::Refused { transition_key, reason, .. } => {
-                self.changes.refused(&transition_key);
+                self.running.refused(&transition_key);
                 (transition_key, CallReply::Refused { why: reason })
             }
             _ => return,
