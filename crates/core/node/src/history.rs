@@ -17,7 +17,7 @@ use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationRes
 
 pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
-pub(crate) use queries::{failed_departure, failed_operation, is_healthy};
+pub(crate) use queries::{failed_departure, failed_operation, is_healthy, is_in_doubt};
 pub use queries::{is_active, last_failure, reported_failure, runs_since};
 pub(crate) use remote::{inherited, went_unanswered};
 

@@ -81,6 +81,24 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
     since
 }
 
+/// Whether a recurring monitor has failed, and no agent has reported the resource running since. Only the last failure is on
+/// record, so the one before may have found the resource stopped.
+pub(crate) fn is_in_doubt(history: &ResourceHistory) -> bool {
+    let found_running = |record: &OperationRecord| {
+        record.op_status == STATUS_DONE
+            && matches!(record.rc, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED)
+    };
+    let failure = last_failure(history).filter(|failure| failure.interval_ms > 0 && !found_running(failure));
+    failure.is_some_and(|failure| {
+        // A recurring operation keeps its call ID, so only the time orders its results.
+        let is_later = |record: &OperationRecord| {
+            record.last_rc_change > failure.last_rc_change
+                || record.interval_ms == 0 && record.call_id > failure.call_id
+        };
+        !history.operations.values().any(|record| found_running(record) && is_later(record))
+    })
+}
+
 /// The failure on record, if any.
 #[must_use]
 pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {

@@ -4,6 +4,9 @@
 //! possible. The alarm stays until an operator acknowledges it. Alarms are not
 //! part of a state copy. Every member takes the same ones from the hellos of a view, whatever the coordinator's release.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_api::Alarm;
@@ -128,9 +131,14 @@ impl Replica {
         if self.possible_doubles.get(resource).is_some_and(|doubt| !doubt.unasked.is_empty()) {
             return None;
         }
-        let (mut running, allowed) = self.limited_copies(resource, true);
+        // A failed monitor shows neither that a copy runs nor that it has ended. So it raises no alarm, and ends none.
+        let (mut running, allowed) =
+            self.limited_copies_where(resource, true, |one| !history::is_in_doubt(one));
         if running.len() <= allowed {
-            self.end_alarms(resource, at);
+            let (possible, allowed) = self.limited_copies(resource, true);
+            if possible.len() <= allowed {
+                self.end_alarms(resource, at);
+            }
             if self.possible_doubles.get(resource).is_some_and(|doubt| self.is_answered(doubt, resource)) {
                 self.possible_doubles.remove(resource);
             }
@@ -235,12 +243,24 @@ impl Replica {
         resource: &str,
         with_remotes: bool,
     ) -> (BTreeMap<HostId, ActiveSince>, usize) {
-        let running = self.recorded_copies(resource, with_remotes, running_since);
+        self.limited_copies_where(resource, with_remotes, |_| true)
+    }
+
+    /// Like [`Self::limited_copies`], but only with the histories for which `counts` is true.
+    fn limited_copies_where(
+        &self,
+        resource: &str,
+        with_remotes: bool,
+        counts: fn(&ResourceHistory) -> bool,
+    ) -> (BTreeMap<HostId, ActiveSince>, usize) {
+        let copies = |since: fn(&ResourceHistory) -> Option<ActiveSince>| {
+            self.recorded_copies(resource, with_remotes, |history| since(history).filter(|_| counts(history)))
+        };
+        let running = copies(running_since);
         if running.len() < 2 || self.runs_once(resource) {
             return (running, 1);
         }
-        let promoted = |maximum| (self.recorded_copies(resource, with_remotes, promoted_since), maximum);
-        self.promoted_max(resource).map_or((BTreeMap::new(), 1), promoted)
+        self.promoted_max(resource).map_or((BTreeMap::new(), 1), |maximum| (copies(promoted_since), maximum))
     }
 
     /// Returns where a resource is running or promoted, as `since` selects, and since when. Leaves out copies that are arriving or
@@ -249,7 +269,7 @@ impl Replica {
         &self,
         resource: &str,
         with_remotes: bool,
-        since: fn(&ResourceHistory) -> Option<ActiveSince>,
+        since: impl Fn(&ResourceHistory) -> Option<ActiveSince>,
     ) -> BTreeMap<HostId, ActiveSince> {
         // Of two connections to a remote node only the later one works.
         let is_connection = self.properties().remotes.contains_key(resource);
@@ -334,153 +354,4 @@ impl Replica {
 /// Whether a host's record comes from its own reports in this view.
 fn speaks_for_itself(record: &HostRecord) -> bool {
     matches!(record.state(), HostState::Joining | HostState::Member)
-}
-
-#[cfg(test)]
-mod tests {
-    use hafen_cib::Cib;
-    use hafen_protocol::HostId;
-    use hafen_protocol::message::{HostStatus, Lineage, OperationRecord, ResourceHistory};
-
-    use super::*;
-
-    fn started(resource: &str, at: u64) -> HostStatus {
-        let record = OperationRecord {
-            operation_key: format!("{resource}_start_0"),
-            task: "start".into(),
-            interval_ms: 0,
-            transition_key: "1:1:0:uuid".into(),
-            call_id: 1,
-            rc: 0,
-            op_status: 0,
-            last_rc_change: at,
-            exec_time_ms: 0,
-            queue_time_ms: 0,
-            exit_reason: String::new(),
-            output: String::new(),
-            op_digest: String::new(),
-            restart: None,
-            migration: None,
-            on_node: String::new(),
-        };
-        let operations = BTreeMap::from([(format!("{resource}_last_0"), record)]);
-        let history = ResourceHistory { operations, ..ResourceHistory::default() };
-        let resources = BTreeMap::from([(resource.to_owned(), history.into())]);
-        HostStatus { resources, ..HostStatus::default() }
-    }
-
-    /// Returns two hosts that both report having started the resource.
-    fn both_run(resource: &str, state: HostState) -> Replica {
-        both_run_with(resource, state, "")
-    }
-
-    /// Like `both_run`, with an additional section in the configuration.
-    fn both_run_with(resource: &str, state: HostState, section: &str) -> Replica {
-        let hosts = (1..=2).map(|host| (HostId(host), format!("host{host}"))).collect();
-        let primitive =
-            |id: &str, class: &str| format!("<primitive id=\"{id}\" class=\"{class}\" type=\"t\"/>");
-        let unique = "<meta_attributes id=\"m\"><nvpair id=\"u\" name=\"globally-unique\" value=\"true\"/></meta_attributes>";
-        let cib = Cib::parse(&format!(
-            "<cib><configuration>{section}<resources>{}{}<clone id=\"c\">{}</clone><clone id=\"d\">{unique}<group id=\"g\">{}</group>\
-             </clone></resources></configuration><status/></cib>",
-            primitive("vm", "ocf"),
-            primitive("switch", "stonith"),
-            primitive("ping", "ocf"),
-            primitive("address", "ocf"),
-        ))
-        .expect("a CIB");
-        let mut replica = Replica::new(cib, Lineage::default(), &hosts);
-        for (host, record) in &mut replica.hosts {
-            record.set_state(state.clone());
-            record.status = started(resource, 100 + u64::from(host.0));
-        }
-        replica
-    }
-
-    /// Simulates probes that find the resource running on both hosts.
-    fn probed_again(replica: &mut Replica, resource: &str) -> Vec<Alarm> {
-        (1..=2).for_each(|host| replica.history_erased(HostId(host), resource));
-        replica.hosts.values_mut().for_each(|record| record.status = started(resource, 120));
-        replica.find_double(resource, Some(120)).into_iter().collect()
-    }
-
-    fn acknowledged(resource: &str) -> Acknowledgement {
-        let alarms = BTreeSet::from([resource.to_owned()]);
-        Acknowledgement { alarms, origin: "alice".into(), wall_ms: 200_000, ..Acknowledgement::default() }
-    }
-
-    #[test]
-    fn what_must_run_once_and_runs_twice_is_an_alarm_until_it_is_acknowledged() {
-        let mut replica = both_run("vm", HostState::Member);
-        assert_eq!(replica.find_doubles(), [], "it is only remembered");
-        let possible_doubles: Vec<_> = replica
-            .possible_doubles()
-            .map(|(host, resource, can)| (host.0, resource.to_owned(), can))
-            .collect();
-        assert_eq!(possible_doubles, [(1, "vm".to_owned(), true), (2, "vm".to_owned(), true)]);
-        assert_eq!(replica.find_double("vm", Some(110)), None, "nobody has looked");
-        let found = probed_again(&mut replica, "vm");
-        let [alarm] = &found[..] else { panic!("{found:?}") };
-        assert_eq!((alarm.resource.as_str(), alarm.since, alarm.hosts.len()), ("vm", 102, 2));
-        assert!(replica.find_doubles().is_empty(), "it is reported once");
-        replica.hosts.get_mut(&HostId(1)).expect("host1").status = HostStatus::default();
-        assert_eq!(replica.find_double("vm", Some(150)), None);
-        assert_eq!((replica.alarms[0].until, &replica.alarms[0].acknowledged), (Some(150), &None));
-        replica.acknowledge(&acknowledged("other"));
-        assert_eq!(replica.alarms[0].acknowledged, None);
-        replica.acknowledge(&acknowledged("vm"));
-        assert_eq!(replica.alarms[0].acknowledged, Some((200, "alice".into())));
-        replica.hosts.get_mut(&HostId(1)).expect("host1").status = started("vm", 300);
-        assert!(replica.find_double("vm", Some(300)).is_some(), "it happened again");
-    }
-
-    #[test]
-    fn what_may_run_on_many_hosts_and_what_is_only_remembered_is_none() {
-        let possible_doubles = |resource: &str, state: HostState| {
-            let mut replica = both_run(resource, state);
-            assert_eq!(replica.find_doubles(), [], "{resource}");
-            replica.possible_doubles().count()
-        };
-        assert_eq!(possible_doubles("address:0", HostState::Member), 2);
-        for resource in ["ping", "ping:0", "switch", "gone"] {
-            assert_eq!(possible_doubles(resource, HostState::Member), 0, "{resource}");
-        }
-        assert_eq!(possible_doubles("vm", HostState::Unclean { cause: String::new() }), 0);
-    }
-
-    #[test]
-    fn no_host_is_made_to_forget_where_nothing_would_find_the_resource_again() {
-        let unprobed = [
-            "<crm_config><cluster_property_set id=\"o\"><nvpair id=\"p\" name=\"enable-startup-probes\" value=\"false\"/>\
-             </cluster_property_set></crm_config>",
-            "<constraints><rsc_location id=\"l\" rsc=\"vm\" node=\"host1\" score=\"0\" resource-discovery=\"never\"/></constraints>",
-            "<constraints><rsc_location id=\"l\" rsc=\"vm\" node=\"host1\" score=\"0\" resource-discovery=\"exclusive\"/>\
-             </constraints>",
-        ];
-        for section in unprobed {
-            let mut replica = both_run_with("vm", HostState::Member, section);
-            assert_eq!(replica.find_doubles().len(), 1, "{section}");
-            assert_eq!(replica.possible_doubles().count(), 0, "{section}");
-        }
-    }
-
-    #[test]
-    fn an_alarm_that_was_acknowledged_anywhere_stays_so() {
-        let mut one = both_run("vm", HostState::Member);
-        one.find_doubles();
-        probed_again(&mut one, "vm");
-        let open = one.alarms.clone();
-        one.acknowledge(&acknowledged("vm"));
-        let seen_to = one.alarms.clone();
-        for (first, second) in [(&open, &seen_to), (&seen_to, &open)] {
-            let hello =
-                |alarms: &Vec<Alarm>| Hello { alarms: alarms.clone(), ..super::super::tests::sample_hello() };
-            let member = |host| MemberId { host: HostId(host), incarnation: hafen_protocol::Incarnation(1) };
-            let mut replica = both_run("vm", HostState::Member);
-            replica.take_alarms(&BTreeMap::from([(member(1), hello(first)), (member(2), hello(second))]));
-            assert_eq!(replica.alarms, seen_to);
-            assert!(replica.find_doubles().is_empty(), "the same is not reported again");
-            assert_eq!(replica.possible_doubles().count(), 0);
-        }
-    }
 }
