@@ -289,8 +289,7 @@ impl Remote {
         let OperationResult { order, exit_reason, output, .. } = result;
         self.running.ended(&order, (rc, op_status) == (0, 0));
         if order.task == OperationName::Monitor && self.running.is_half_done(&order.resource) {
-            let reason =
-                "its last operation did not finish, and the host that had ordered it was lost".to_owned();
+            let reason = "its last operation did not finish, and no host waited for it any more".to_owned();
             return CallReply::Ended { rc: i32::from(OcfExitCode::ERROR.0), op_status: 0, reason, output };
         }
         CallReply::Ended { rc, op_status, reason: exit_reason, output }
