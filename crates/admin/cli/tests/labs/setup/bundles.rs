@@ -235,6 +235,8 @@ fn an_image_is_pulled_wherever_its_bundle_may_run_and_a_start_that_lacked_it_is_
     fixture.until("host2", "podman images --format '{{.Repository}}'", |all| all.contains("localhost/spare"));
     assert!(!does(&lab, "host1", "hafen status --json").contains("failed to pull image"));
 
+    // No host has this image, so the container cannot start elsewhere in the meantime.
+    does(&lab, "host2", "rm /run/downloaded");
     fixture.configure(&bundle("late"));
     fixture.until("host1", "hafen status --json", |status| status.contains("failed to pull image"));
     does(&lab, "host1", "touch /run/downloaded");
