@@ -71,6 +71,8 @@ pub(crate) fn libvirt_refuses_a_second_copy_from_its_own_definition() -> Option<
     fixture.run("host1", "hafen vm migrate vm1 host2 --wait");
     fixture.runs_on("host2", 1);
     assert!(fixture.try_run("host1", "virsh start vm1").contains("The cluster runs vm1 on host2"));
+    // The migration's constraint would take the VM back to host2 as soon as that has rebooted.
+    fixture.run("host1", "hafen crm resource clear vm1");
     fixture.lab.power().off("host2").expect("off");
     fixture.runs_on("host1", 2);
     Some(())

@@ -59,7 +59,7 @@ pub(crate) fn passes_names_a_mistake_and_leaves_nothing() -> Option<()> {
         "mkdir {shared}/a {shared}/b && hafen crm configure primitive other ocf:heartbeat:Dummy && hafen crm_resource --wait"
     ));
     let preview = run(&format!(
-        "hafen selftest --disruptive --dry-run --folder {shared}/a --folder {shared}/b | xargs"
+        "hafen selftest --disruptive --dry-run --folder {shared}/a --folder {shared}/b | tr -s '[:space:]' ' '"
     ));
     assert!(
         [
