@@ -6,6 +6,12 @@ use hafen_protocol::message::{OperationRecord, ResourceHistory};
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_DONE};
 
+/// Whether the agent has ended with an exit status that stands for a running resource.
+fn found_running(record: &OperationRecord) -> bool {
+    record.op_status == STATUS_DONE
+        && matches!(record.rc, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED)
+}
+
 /// Whether the history shows the resource as active. This is for display. What a host may be running is in its claims.
 #[must_use]
 pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
@@ -16,7 +22,7 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
         active = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => false,
             (OperationName::Stop | OperationName::MigrateTo, STATUS_DONE, 0) => false,
-            (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
+            _ if found_running(record) => true,
             // A failed start, stop, migration, promote or demote may have left the resource active.
             (
                 OperationName::Start | OperationName::Stop | OperationName::Promote | OperationName::Demote,
@@ -63,11 +69,11 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
     for record in records {
         since = match (&record.task, record.op_status, record.rc) {
             (_, STATUS_DONE, RC_NOT_RUNNING) => None,
-            (
-                OperationName::Monitor | OperationName::Start | OperationName::MigrateFrom,
-                STATUS_DONE,
-                0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED,
-            ) => since.or(Some(record.last_rc_change)),
+            (OperationName::Monitor | OperationName::Start | OperationName::MigrateFrom, ..)
+                if found_running(record) =>
+            {
+                since.or(Some(record.last_rc_change))
+            }
             (
                 OperationName::Monitor
                 | OperationName::Promote
@@ -84,10 +90,6 @@ pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
 /// Whether a recurring monitor has failed, and no agent has reported the resource running since. Only the last failure is on
 /// record, so the one before may have found the resource stopped.
 pub(crate) fn is_in_doubt(history: &ResourceHistory) -> bool {
-    let found_running = |record: &OperationRecord| {
-        record.op_status == STATUS_DONE
-            && matches!(record.rc, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED)
-    };
     let failure = last_failure(history).filter(|failure| failure.interval_ms > 0 && !found_running(failure));
     failure.is_some_and(|failure| {
         // A recurring operation keeps its call ID, so only the time orders its results.
@@ -110,9 +112,8 @@ pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
 pub fn reported_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     last_failure(history).filter(|record| {
         let is_probe = record.task == OperationName::Monitor && record.interval_ms == 0;
-        let found =
-            matches!(record.rc, 0 | RC_NOT_RUNNING | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED);
-        !(is_probe && record.op_status == STATUS_DONE && found)
+        let found_stopped = (record.op_status, record.rc) == (STATUS_DONE, RC_NOT_RUNNING);
+        !(is_probe && (found_stopped || found_running(record)))
     })
 }
 
