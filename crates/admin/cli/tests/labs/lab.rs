@@ -116,7 +116,12 @@ fn pacemakers_tools_change_a_running_cluster() {
     assert!(again.contains("Call cib_create failed: File exists") && again.ends_with("[108]"), "{again}");
     assert_eq!(hafen(r#"cibadmin -M -X '<primitive id="d" description="x"/>'"#), "[0]");
     assert!(hafen("cibadmin -Q --xpath \"//primitive[@id='d']\"").contains("description=\"x\""));
-    assert_eq!(hafen("cibadmin -B"), "[0]");
+    let epoch = || shell(&lab, "host1", &format!("{EXECUTABLE} cibadmin -Q | grep -o ' epoch=[^ ]*'"));
+    for _ in 0..2 {
+        let before = epoch();
+        assert_eq!(hafen("cibadmin -B"), "[0]");
+        assert_ne!(epoch(), before);
+    }
     assert_eq!(hafen("cibadmin -S"), "[0]");
     let shown = hafen("crm_mon -1r");
     for part in

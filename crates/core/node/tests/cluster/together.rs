@@ -80,6 +80,37 @@ fn one_that_cannot_be_made_fails_alone() {
     }
 }
 
+#[test]
+fn a_request_that_changes_nothing_makes_no_version() {
+    let mut world = cluster();
+    let Request::Change { edits: set, .. } = property("p", "1") else { panic!("not a change") };
+    let mut ask = |host, edits: &[Edit], time: &str| {
+        let (origin, written) = (format!("root: at {time}"), Some(time.to_owned()));
+        let request = world
+            .ask(host, Request::Change { edits: edits.to_vec(), without_quorum: false, origin, written });
+        world.until("the answer", |world| answered(world, &[request]));
+        assert_eq!(world.replies[&request], Reply::Done { note: None });
+        world.node(1).replica().cib().to_xml()
+    };
+    let first = ask(1, &set, "noon");
+    for host in [1, 2] {
+        assert_eq!(ask(host, &set, "dusk"), first);
+        assert_eq!(ask(host, &[], "night"), first);
+    }
+}
+
+#[test]
+fn a_coordinator_confirms_nothing_before_it_has_heard_from_the_bus() {
+    let mut world = cluster();
+    let request = world.ask(1, property("p", "1"));
+    world.until("the answer", |world| answered(world, &[request]));
+    assert!(world.node(1).is_coordinator());
+    let again = world.ask(1, property("p", "1"));
+    assert!(!answered(&world, &[again]), "{:?}", world.replies[&again]);
+    world.until("the answer", |world| answered(world, &[again]));
+    assert_eq!(world.replies[&again], Reply::Done { note: None });
+}
+
 /// Returns patch requests against the current configuration. Each adds a property set with the given ID and `batch-limit` value.
 fn patches(world: &mut World, sets: &[(&str, &str)]) -> Vec<Request> {
     let request = world.ask(2, Request::Cib { status: false });

@@ -107,7 +107,8 @@ impl Node {
         let Some(&QueuedChange { member, request, .. }) = self.requests.queue.waiting.front() else {
             return false;
         };
-        if member == self.me() {
+        // A success goes over the bus, so that a coordinator whose daemon has hung first learns whether its view has ended.
+        if member == self.me() && failure.is_some() {
             self.change_answered(request, failure);
         } else if !self.multicast(&Message::ChangeAnswered { member, request, failure }) {
             return false;
@@ -142,12 +143,9 @@ impl Node {
         for (at, asked) in self.requests.queue.waiting.iter().take(count).enumerate() {
             next = self.edited(next, asked, forced).map_err(|failure| (Some(at), failure))?;
         }
-        let version = next.version();
-        next.set_version(Version { admin_epoch: version.admin_epoch, ..base.version() });
-        if next.refresh_digest() == self.replica.digest() {
+        if next.version() == base.version() {
             return Ok(None);
         }
-        next.set_version(version);
         edits::check(base, &next).map_err(|failure| (None, failure))?;
         edits::refuse_oversized(base, &next).map_err(|failure| (None, failure))?;
         let patchset = Patchset::diff(base, &next);
@@ -184,9 +182,9 @@ impl Node {
         Some(merged)
     }
 
-    /// Applies one request to the configuration and increments the epoch. An edit made against a version (`Edit::Patch`) then
-    /// fails if another request changed the same object first.
-    fn edited(&self, before: Cib, asked: &QueuedChange, forced: bool) -> Result<Cib, Failure> {
+    /// Applies one request to the configuration, and increments the epoch if that changes anything. An edit made against a version
+    /// (`Edit::Patch`) then fails if another request changed the same object first.
+    fn edited(&self, mut before: Cib, asked: &QueuedChange, forced: bool) -> Result<Cib, Failure> {
         let QueuedChange { member, asking, .. } = asked;
         if forced && !asking.without_quorum {
             return Err(no_quorum());
@@ -217,9 +215,15 @@ impl Node {
         chain_guard::enforce(&before, &mut next)
             .map_err(|old| Failure::invalid(old.to_string(), &old.hint()))?;
         edits::ensure_nodes(&mut next, &self.replica.configured);
-        stamp_author(asking, &mut next, &before, &self.replica.uname(member.host));
-        let Version { admin_epoch, .. } = next.version();
-        next.set_version(Version { admin_epoch, epoch: before.version().epoch + 1, num_updates: 0 });
+        // Only the coordinator sets the author and the version. A request may ask for a higher epoch, as `cibadmin --bump` does.
+        let (old, Version { admin_epoch, epoch, .. }) = (before.version(), next.version());
+        next.sign_as(&before);
+        next.set_version(Version { admin_epoch, ..old });
+        if epoch <= old.epoch && next.refresh_digest() == before.refresh_digest() {
+            return Ok(before);
+        }
+        stamp_author(asking, &mut next, &self.replica.uname(member.host));
+        next.set_version(Version { admin_epoch, epoch: old.epoch + 1, num_updates: 0 });
         Ok(next)
     }
 
@@ -239,10 +243,9 @@ impl Node {
     }
 }
 
-/// Records the author, time and host of the last change in the CIB, as Pacemaker does. Digests ignore these attributes. If the
-/// client sent no time, they keep their old values, whatever the edit wrote there.
-fn stamp_author(asking: &ChangeSpec, cib: &mut Cib, before: &Cib, uname: &str) {
-    let Some(written) = &asking.written else { return cib.sign_as(before) };
+/// Records the author, time and host of the last change in the CIB, as Pacemaker does. Does nothing if the client sent no time.
+fn stamp_author(asking: &ChangeSpec, cib: &mut Cib, uname: &str) {
+    let Some(written) = &asking.written else { return };
     let (claimed_user, client) = asking.origin.split_once(": ").unwrap_or(("", &asking.origin));
     let user = asking.user.as_ref().map_or(claimed_user, |user| user.name.as_str());
     cib.sign(written, uname, client, user);
