@@ -182,10 +182,10 @@ impl Node {
         Some(merged)
     }
 
-    /// Applies one request to the configuration, and increments the epoch if that changes anything. An edit made against a version
-    /// (`Edit::Patch`) then fails if another request changed the same object first.
-    fn edited(&self, mut before: Cib, asked: &QueuedChange, forced: bool) -> Result<Cib, Failure> {
-        let QueuedChange { member, asking, .. } = asked;
+    /// Applies one request to the configuration. An edit made against a version (`Edit::Patch`) fails if another request changed
+    /// the same object first.
+    fn edited(&self, before: Cib, asked: &QueuedChange, forced: bool) -> Result<Cib, Failure> {
+        let asking = &asked.asking;
         if forced && !asking.without_quorum {
             return Err(no_quorum());
         }
@@ -215,16 +215,21 @@ impl Node {
         chain_guard::enforce(&before, &mut next)
             .map_err(|old| Failure::invalid(old.to_string(), &old.hint()))?;
         edits::ensure_nodes(&mut next, &self.replica.configured);
+        Ok(self.next_version(before, next, asked))
+    }
+
+    /// Returns `next` with its author and the next epoch, or `before` if the request has changed nothing.
+    fn next_version(&self, mut before: Cib, mut next: Cib, asked: &QueuedChange) -> Cib {
         // Only the coordinator sets the author and the version. A request may ask for a higher epoch, as `cibadmin --bump` does.
         let (old, Version { admin_epoch, epoch, .. }) = (before.version(), next.version());
         next.sign_as(&before);
         next.set_version(Version { admin_epoch, ..old });
         if epoch <= old.epoch && next.refresh_digest() == before.refresh_digest() {
-            return Ok(before);
+            return before;
         }
-        stamp_author(asking, &mut next, &self.replica.uname(member.host));
+        stamp_author(&asked.asking, &mut next, &self.replica.uname(asked.member.host));
         next.set_version(Version { admin_epoch, epoch: old.epoch + 1, num_updates: 0 });
-        Ok(next)
+        next
     }
 
     /// Lists the users and hosts that the requests came from, for the log.
