@@ -131,15 +131,45 @@ pub fn shortest_detection_ms(hosts: usize, measures: &[LinkMeasure]) -> u64 {
 ///
 /// The time is too short for these links, or above the maximum.
 pub fn propose(detection_ms: u64, hosts: usize, measures: &[LinkMeasure]) -> Result<Timing, HostError> {
-    let shortest = shortest_detection_ms(hosts, measures);
-    if detection_ms < shortest || detection_ms > DETECTION_MS_MAXIMUM {
+    propose_at_least(shortest_detection_ms(hosts, measures), detection_ms, hosts, measures)
+}
+
+/// Computes the timings that replace those of `conf`. Timings that shorten no timeout are accepted even if the links need more,
+/// because a refusal would leave the cluster with shorter ones.
+///
+/// # Errors
+///
+/// The time shortens a timeout and is too short for these links, or is above the maximum.
+pub fn propose_instead_of(
+    conf: &CorosyncConf,
+    detection_ms: u64,
+    measures: &[LinkMeasure],
+) -> Result<Timing, HostError> {
+    let hosts = conf.nodes().len();
+    let with_same_token_ms = (timeouts_ms_of(conf).0 * 22).div_ceil(10) + OVERHEAD_MS;
+    let current_ms = detection_ms_of(conf).max(with_same_token_ms);
+    let least_ms = shortest_detection_ms(hosts, measures).min(current_ms);
+    propose_at_least(least_ms, detection_ms, hosts, measures).map(|timing| timing.for_links_of(conf))
+}
+
+fn propose_at_least(
+    least_ms: u64,
+    detection_ms: u64,
+    hosts: usize,
+    measures: &[LinkMeasure],
+) -> Result<Timing, HostError> {
+    if detection_ms < least_ms || detection_ms > DETECTION_MS_MAXIMUM {
+        let hint = match least_ms > DETECTION_MS_MAXIMUM {
+            true => "Keep the current timings, and measure again when the hosts are less busy".to_owned(),
+            false => format!("Give --detection a number between {least_ms} and {DETECTION_MS_MAXIMUM}"),
+        };
         return Err(HostError::input(
             format!(
                 "a lost host cannot be noticed within {detection_ms} ms: the slowest hop between the hosts takes {:.1} ms at \
                  worst, and a host may pause for {PAUSE_MS} ms",
                 hop_ms(measures)
             ),
-            format!("Give --detection a number between {shortest} and {DETECTION_MS_MAXIMUM}"),
+            hint,
         ));
     }
     let hop = hop_ms(measures);
@@ -286,6 +316,45 @@ mod tests {
         assert!(timing.margin() >= 0.99, "{timing}");
         assert!(propose(DETECTION_MS_MAXIMUM + 1, 2, &[]).is_err());
         assert!(propose(0, 2, &[]).is_err());
+    }
+
+    /// Hosts with one link, and with these timeouts.
+    fn cluster(hosts: u32, token_ms: u64, consensus_ms: u64) -> CorosyncConf {
+        let node = |id| format!(" node {{\n name: host{id}\n nodeid: {id}\n ring0_addr: x{id}\n }}\n");
+        let nodes: String = (1..=hosts).map(node).collect();
+        let totem = format!("token: {token_ms}\n token_coefficient: 0\n consensus: {consensus_ms}");
+        format!("totem {{\n {totem}\n}}\nnodelist {{\n{nodes}}}\n").parse().unwrap()
+    }
+
+    #[test]
+    fn a_longer_time_is_accepted_however_slow_the_links_are() {
+        let slow = [measure(90_000, 800_000)];
+        assert!(shortest_detection_ms(3, &slow) > 10_000);
+        assert!(shortest_detection_ms(32, &slow) > DETECTION_MS_MAXIMUM);
+        for hosts in [3, 32] {
+            for wanted_ms in (8_000..9_000).chain([10_000, DETECTION_MS_MAXIMUM]) {
+                let mut conf = cluster(hosts, 3_500, 4_200);
+                let timing = propose_instead_of(&conf, wanted_ms, &slow).unwrap();
+                assert!(timing.token_ms >= 3_500 && timing.consensus_ms >= 4_200, "{timing}");
+                apply(&timing, &mut conf);
+                assert_eq!(propose_instead_of(&conf, wanted_ms, &slow).unwrap(), timing, "a second time");
+            }
+        }
+    }
+
+    #[test]
+    fn no_timeout_gets_shorter_than_the_links_need() {
+        let slow = [measure(90_000, 800_000)];
+        for (conf, wanted_ms, hint) in [
+            (cluster(3, 3_500, 4_200), 7_999, "between 8000 and 60000"),
+            (cluster(2, 4_000, 200), 6_000, "between 9100 and 60000"),
+            (cluster(3, 1_000, 9_000), 9_000, "between 10300 and 60000"),
+            (cluster(32, 40_000, 48_000), DETECTION_MS_MAXIMUM, "Keep the current timings"),
+        ] {
+            let error = propose_instead_of(&conf, wanted_ms, &slow).unwrap_err().to_string();
+            assert!(error.contains(hint), "{error}");
+        }
+        assert!(propose_instead_of(&cluster(3, 3_500, 4_200), 2_500, &[measure(200, 600)]).is_ok());
     }
 
     #[test]

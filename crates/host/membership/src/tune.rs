@@ -17,6 +17,8 @@ pub struct TimingProposal {
     pub measures: Vec<LinkMeasure>,
     /// The detection time of the current configuration, in milliseconds.
     pub detection_ms_now: u64,
+    /// The shortest detection time that is safe with the measured links, in milliseconds. The proposed one may be shorter.
+    pub detection_ms_needed: u64,
     /// The proposed timings, or an error if the detection time is not achievable.
     pub timing: Result<Timing, HostError>,
     /// Whether corosync.conf already has these timings.
@@ -37,18 +39,15 @@ pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Ti
     }
     let measures = measure::measure_all(host, &host.credentials()?, &here, echoes)?;
     let now = timing::detection_ms_of(&conf);
-    let wanted = detection_ms.unwrap_or_else(|| {
-        let default = timing::default_detection_ms(&conf);
-        default.max(timing::shortest_detection_ms(conf.nodes().len(), &measures))
-    });
-    let timing =
-        timing::propose(wanted, conf.nodes().len(), &measures).map(|timing| timing.for_links_of(&conf));
+    let needed = timing::shortest_detection_ms(conf.nodes().len(), &measures);
+    let wanted = detection_ms.unwrap_or_else(|| timing::default_detection_ms(&conf).max(needed));
+    let timing = timing::propose_instead_of(&conf, wanted, &measures);
     let in_place = timing.as_ref().is_ok_and(|timing| {
         let mut with = conf.clone();
         timing::apply(timing, &mut with);
         with == conf
     });
-    Ok(TimingProposal { measures, detection_ms_now: now, timing, in_place })
+    Ok(TimingProposal { measures, detection_ms_now: now, detection_ms_needed: needed, timing, in_place })
 }
 
 /// Applies timings on all hosts, without a restart.

@@ -20,6 +20,7 @@ mod xen;
 
 use std::time::{Duration, Instant};
 
+use hafen_lab::net::ShapeChange;
 use hafen_lab::{Lab, LabSpec, NetSpec};
 
 use crate::support::{LabFolder, can_hold_a_lab, hosts, shell, up};
@@ -386,6 +387,27 @@ fn full_timings_are_measured_and_changed_on_all_hosts() {
         shell(&lab, "host3", "cat /etc/corosync/corosync.conf").contains("quorum_votes: 1"),
         "what was added stays"
     );
+}
+
+#[test]
+fn full_the_detection_time_can_be_raised_on_a_slow_network() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = LabFolder::new();
+    let (lab, _lease) = up(&place, bare(2));
+    set_up(&lab, 2);
+    does(&lab, "host1", "hafen quorum tune --detection 10000 --apply");
+    let change = ShapeChange { delay_ms: Some(600), ..ShapeChange::default() };
+    lab.frame_switch().unwrap().shape([Some("host1"), Some("host2")], None, true, change).unwrap();
+    let tune = |ms: u32| format!("hafen quorum tune --echoes 1 --detection {ms} --apply");
+    refuses(&lab, "host1", &tune(9_000), &["cannot be noticed within 9000 ms", "between 10000 and"]);
+    for outcome in ["In place on all hosts", "In place already"] {
+        let text = does(&lab, "host1", &tune(10_500));
+        assert!(text.contains("warning: the measured links need") && text.contains(outcome), "{text}");
+    }
+    let token = "corosync-cmapctl -g runtime.config.totem.token";
+    until("the reload has reached host2", || shell(&lab, "host2", token).ends_with("= 4636"));
 }
 
 #[test]

@@ -282,8 +282,15 @@ pub(super) fn tune(arguments: &crate::arguments::TuneArguments) -> anyhow::Resul
     }
     writeln!(out, "Today a lost host is noticed within {} ms.", proposal.detection_ms_now)?;
     let timing = proposal.timing?;
+    let is_too_short = timing.detection_ms < proposal.detection_ms_needed;
+    if is_too_short {
+        eprintln!(
+            "warning: the measured links need {} ms. With {} ms, a host may be fenced although it runs",
+            proposal.detection_ms_needed, timing.detection_ms
+        );
+    }
     if proposal.in_place {
-        writeln!(out, "The timings fit: {timing}.")?;
+        writeln!(out, "{}: {timing}.", if is_too_short { "In place already" } else { "The timings fit" })?;
         return Ok(ExitCode::SUCCESS);
     }
     writeln!(out, "Proposed: {timing}.")?;
