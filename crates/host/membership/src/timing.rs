@@ -80,7 +80,8 @@ impl Timing {
         let split_ms = least_ms.max(self.token_ms + self.consensus_ms);
         let consensus_ms = split_ms - self.token_ms;
         let mut shorter = (PING_TIMEOUT_MS_MINIMUM..=self.ping_timeout_ms).rev();
-        let fitting = shorter.find(|ms| has_several_links(conf) && link_switch_ms(*ms) <= split_ms);
+        let fitting =
+            if has_several_links(conf) { shorter.find(|ms| link_switch_ms(*ms) <= split_ms) } else { None };
         Self {
             consensus_ms,
             detection_ms: self.detection_ms.max(least_ms + OVERHEAD_MS),
@@ -332,7 +333,8 @@ mod tests {
         assert!(shortest_detection_ms(3, &slow) > 10_000);
         assert!(shortest_detection_ms(32, &slow) > DETECTION_MS_MAXIMUM);
         for hosts in [3, 32] {
-            for wanted_ms in (8_000..9_000).chain([10_000, DETECTION_MS_MAXIMUM]) {
+            // The rounding of the timeouts repeats every 11 ms.
+            for wanted_ms in (8_000..8_022).chain([10_000, DETECTION_MS_MAXIMUM]) {
                 let mut conf = cluster(hosts, 3_500, 4_200);
                 let timing = propose_instead_of(&conf, wanted_ms, &slow).unwrap();
                 assert!(timing.token_ms >= 3_500 && timing.consensus_ms >= 4_200, "{timing}");
