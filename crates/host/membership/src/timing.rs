@@ -135,12 +135,12 @@ pub fn propose(detection_ms: u64, hosts: usize, measures: &[LinkMeasure]) -> Res
     propose_at_least(shortest_detection_ms(hosts, measures), detection_ms, hosts, measures)
 }
 
-/// Computes the timings that replace those of `conf`. Timings that shorten no timeout are accepted even if the links need more,
-/// because a refusal would leave the cluster with shorter ones.
+/// Computes the timings that replace those of `conf`. If they shorten neither the detection time nor the token timeout, they
+/// are accepted even if the links need more. A refusal would leave the cluster with shorter ones.
 ///
 /// # Errors
 ///
-/// The time shortens a timeout and is too short for these links, or is above the maximum.
+/// The time shortens one of the two and is too short for these links, or is above the maximum.
 pub fn propose_instead_of(
     conf: &CorosyncConf,
     detection_ms: u64,
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn no_timeout_gets_shorter_than_the_links_need() {
+    fn a_shorter_time_or_token_timeout_must_fit_the_links() {
         let slow = [measure(90_000, 800_000)];
         for (conf, wanted_ms, hint) in [
             (cluster(3, 3_500, 4_200), 7_999, "between 8000 and 60000"),
